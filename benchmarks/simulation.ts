@@ -95,7 +95,7 @@ function calm(seed: number): Scenario {
       ...{ tickMs: 10, heartbeatTicks: 5, electionTicksMin: 15, electionTicksMax: 30 },
       ...{ preVote: true, checkQuorum: true, leaseDriftTicks: 2, requestTimeoutMs: 3_000 },
       ...{ inflightEntriesMax: 1_024, sessionsMax: 1_000, serialWindowMax: 256 },
-      ...{ forwardsMax: 1_024, controlBytes: 2 ** 16, bulkBytes: 2 ** 16, answerBytes: 2 ** 16 },
+      ...{ forwardsMax: 1_024, controlBytes: 2 ** 16, bulkBytes: 2 ** 16, responseBytes: 2 ** 16 },
       latencyMs: { minMs: 0.02, maxMs: 0.1 },
     },
   };

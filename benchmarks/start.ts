@@ -107,6 +107,6 @@ function bareThreads(threads: number): string {
   return `
     import { once } from 'node:events';
     import { Worker } from 'node:worker_threads';
-    const answer = () => once(new Worker("${source}", { eval: true, execArgv: [] }), 'message');
-    ${timed(`await Promise.all(Array.from({ length: ${threads} }, answer))`)}`;
+    const start = () => once(new Worker("${source}", { eval: true, execArgv: [] }), 'message');
+    ${timed(`await Promise.all(Array.from({ length: ${threads} }, start))`)}`;
 }

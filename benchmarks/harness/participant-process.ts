@@ -8,7 +8,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { CacheDriver } from '../jobs/caches.ts';
-import type { Participant, ParticipantReply } from '../jobs/participant.ts';
+import type { Participant, ParticipantResponse } from '../jobs/participant.ts';
 import type { QueueDriver } from '../jobs/queues.ts';
 import { jobArguments } from './job-process.ts';
 import { exitText, PeerFailure } from './peer-failure.ts';
@@ -19,7 +19,7 @@ export class ParticipantProcess {
   /** Resolves when the process has exited. */
   readonly #closed: Promise<void>;
   #failure: string | undefined;
-  #onReply: (reply: ParticipantReply) => void = () => {};
+  #onResponse: (response: ParticipantResponse) => void = () => {};
 
   constructor(signal: AbortSignal) {
     this.#signal = signal;
@@ -36,11 +36,11 @@ export class ParticipantProcess {
     this.#child.stderr?.on('data', collectOutput);
     this.#child
       .on('error', collectOutput)
-      .on('message', (reply) => this.#onReply(reply as ParticipantReply));
+      .on('message', (response) => this.#onResponse(response as ParticipantResponse));
     this.#closed = new Promise((resolve) => {
       this.#child.once('close', (code, signalName) => {
         this.#failure = errorOutput.trim() || `The process exited (${exitText(code, signalName)}).`;
-        this.#onReply({ failure: this.#failure });
+        this.#onResponse({ failure: this.#failure });
         resolve();
       });
     });
@@ -60,8 +60,8 @@ export class ParticipantProcess {
     order: Order,
     ...input: Parameters<Participant[Order]>
   ): Promise<Awaited<ReturnType<Participant[Order]>>> {
-    const { result, failure } = await new Promise<ParticipantReply>((resolve) => {
-      this.#onReply = resolve;
+    const { result, failure } = await new Promise<ParticipantResponse>((resolve) => {
+      this.#onResponse = resolve;
       if (this.#failure === undefined) this.#child.send({ order, input });
       else resolve({ failure: this.#failure });
     });

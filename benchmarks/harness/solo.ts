@@ -13,7 +13,7 @@ import type { Frame } from '../../src/actor/mailbox/mailbox.ts';
 import { clientFrame, leaderHintBytes, readHeaderBytes } from '../../src/protocol/frames.ts';
 import type { StoreOptions } from '../../src/replica/boot.ts';
 import { respondToRead } from '../../src/replica/read-response.ts';
-import { originOf, Replies } from '../../src/replica/replies.ts';
+import { originOf, Responses } from '../../src/replica/responses.ts';
 import { StateMachine } from '../../src/state-machine/state-machine.ts';
 
 /** The entry size limit, the same as a cluster's default. */
@@ -27,7 +27,7 @@ export function runSolo(): Promise<void> {
 class Solo implements Behavior {
   readonly #context: ActorContext<StoreOptions>;
   readonly #machine: StateMachine;
-  readonly #replies: Replies;
+  readonly #responses: Responses;
   #lastApplied = 0;
 
   constructor(context: ActorContext<StoreOptions>) {
@@ -38,7 +38,7 @@ class Solo implements Behavior {
       hold: (source: number) => context.mailbox.hold(source),
       unhold: (source: number) => context.mailbox.unhold(source),
     };
-    this.#replies = new Replies(exchange, () => true);
+    this.#responses = new Responses(exchange, () => true);
     for (const peer of context.peers()) this.linkAttached(peer);
   }
 
@@ -46,7 +46,7 @@ class Solo implements Behavior {
     const { mailbox } = this.#context;
     const frames = mailbox.drain(this.#receive);
     mailbox.release();
-    this.#replies.flush();
+    this.#responses.flush();
     return frames > 0;
   }
 
@@ -54,7 +54,7 @@ class Solo implements Behavior {
   linkAttached(peer: number): void {
     const body = Buffer.alloc(leaderHintBytes);
     body.writeUInt32LE(this.#context.id, 0);
-    this.#replies.send(
+    this.#responses.send(
       { actor: peer, incarnation: 0, requestId: 0 },
       'control',
       clientFrame.leaderHint,
@@ -67,11 +67,11 @@ class Solo implements Behavior {
     if (frame.kind === clientFrame.write) {
       this.#lastApplied += 1;
       const place = { index: this.#lastApplied, term: 1 };
-      this.#machine.apply(frame, place, this.#replies.batchResponder([origin], entryBytesMax));
+      this.#machine.apply(frame, place, this.#responses.batchResponder([origin], entryBytesMax));
     } else if (frame.kind === clientFrame.read) {
       const batch = { bytes: frame.bytes, start: frame.start + readHeaderBytes, end: frame.end };
       const options = { index: this.#lastApplied, entryBytesMax };
-      respondToRead(this.#machine, { ...origin, batch }, options, this.#replies);
+      respondToRead(this.#machine, { ...origin, batch }, options, this.#responses);
     }
   };
 }

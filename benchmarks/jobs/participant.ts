@@ -3,7 +3,7 @@
  * benchmarks (`processes`, `queue`, `cache` and `transactions`).
  *
  * The parent (`harness/participant-process.ts`) sends an IPC message with the name of a
- * `Participant` method, called an `order`, and its arguments. The participant replies with the
+ * `Participant` method, called an `order`, and its arguments. The participant responds with the
  * result or the error. Most workloads run for one short time slice and return a rate. The parent
  * can therefore alternate between processes that use different stores, all of which run the same
  * measuring loops.
@@ -32,7 +32,7 @@ import {
   serverCallsOf,
 } from './targets.ts';
 
-export interface ParticipantReply {
+export interface ParticipantResponse {
   readonly result?: unknown;
   readonly failure?: string;
 }

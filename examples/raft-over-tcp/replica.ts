@@ -140,7 +140,7 @@ export class Replica {
     this.#raft.applied(this.#lastApplied);
 
     // 5. Answer the reads.
-    this.#answerReads(ready);
+    this.#respondToReads(ready);
 
     // A snapshot that is on its way to a follower must stay until it has arrived.
     const isDue = this.#lastApplied - log.snapshot.index >= snapshotEntries;
@@ -180,7 +180,7 @@ export class Replica {
     }
   }
 
-  #answerReads({ reads, readsAborted }: Ready): void {
+  #respondToReads({ reads, readsAborted }: Ready): void {
     for (const { readId, index } of reads) {
       const read = this.#reads.get(readId);
       if (read !== undefined) read.index = index;

@@ -13,7 +13,7 @@
  *
  * A `GuestPort` is plain data that says where to find the supervisor, so an unused one costs
  * nothing. `openGuest` creates a `MessageChannel` and sends one end to the supervisor's thread,
- * where `acceptGuests` passes it to the supervisor. The supervisor replies with the guest's actor
+ * where `acceptGuests` passes it to the supervisor. The supervisor responds with the guest's actor
  * id and links. The channel closes when the guest's thread exits for any reason, which is how the
  * supervisor detects a guest's death.
  */

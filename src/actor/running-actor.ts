@@ -57,7 +57,7 @@ export interface ActorRecord {
 export interface ActorCounters {
   /** The counts of the incoming messages that the actor's mailbox delivered or dropped. */
   readonly mailbox: MailboxCounters;
-  /** The counts of the actor's unanswered requests, and of its queued and dropped messages. */
+  /** The counts of the actor's pending requests, and of its queued and dropped messages. */
   readonly messenger: MessengerCounters;
 }
 

@@ -78,7 +78,7 @@ const reasons: Readonly<Record<AttemptFailure['reason'] | NoSpace, readonly [Err
       'does not support this command, or has no custom state machine with the requested name. ' +
         'Use the same balsa release and the same state machines in all processes.',
     ],
-    'answer-too-large': [
+    'response-too-large': [
       'RAFT_VALUE_TOO_LARGE',
       'cannot fit the values of all the requested keys into one response. Request fewer keys at a time.',
     ],
@@ -218,7 +218,7 @@ export function sessionExpired(batch: Batch): RaftError {
 /** Returns the error for a rejection that retrying cannot fix. */
 export function permanentRejection(
   { delivery: { nodeId }, failedOutcome }: Batch,
-  reason: 'malformed' | 'wrong-machine' | 'answer-too-large',
+  reason: 'malformed' | 'wrong-machine' | 'response-too-large',
   cause?: unknown,
 ): RaftError {
   const [code, sentence] = reasons[reason];
@@ -356,7 +356,7 @@ function outcomeClause({ options, failedOutcome }: Batch): string {
     : ' and was not applied';
 }
 
-/** Returns the batch's most recent failure. An attempt still in flight counts as unanswered. */
+/** Returns the batch's most recent failure. An attempt in flight counts as a lost response. */
 function lastFailureOf(batch: Batch): AttemptFailure | undefined {
   if (!batch.delivery.isSent) return batch.delivery.lastFailure;
   return { nodeId: batch.delivery.nodeId, reason: 'silent' };

@@ -16,7 +16,7 @@ export interface MemberHealth {
   readonly address: string;
   /** The member's status. Undefined if it did not respond, or reveals its status only to root. */
   readonly status: ResponseOf<'status'> | undefined;
-  readonly hasAnswered: boolean;
+  readonly hasResponded: boolean;
   /** Why the member is unhealthy, or `undefined` if it is healthy. */
   readonly problem: RaftError | undefined;
 }
@@ -85,11 +85,11 @@ async function probeMember(
       members = list?.members;
       await reading;
     }
-    return { address, status, members, hasAnswered: true, problem: problemIn(address, status) };
+    return { address, status, members, hasResponded: true, problem: problemIn(address, status) };
   } catch (failure) {
     call.signal?.throwIfAborted();
     const problem = problemIn(address, status) ?? member.explain(failure).error;
-    return { address, status, members, hasAnswered: status !== undefined, problem };
+    return { address, status, members, hasResponded: status !== undefined, problem };
   }
 }
 
@@ -111,5 +111,5 @@ function neverStarted(id: string): MemberProbe {
     `The etcd member ${id} was added to the cluster but has never started. ` +
     'Start that member, or remove it with etcdctl.';
   const problem = new RaftError('RAFT_NODE_DOWN', message);
-  return { address: id, status: undefined, hasAnswered: false, problem };
+  return { address: id, status: undefined, hasResponded: false, problem };
 }

@@ -20,7 +20,7 @@ export interface EtcdLimits {
   /** The target size of a page of entries, estimated from the entry sizes of the previous page. */
   readonly pageBytesMax: number;
   /** A larger page is rejected and requested again with fewer keys (`reads/page-size-limit.ts`). */
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   /** The number of keys in a keys-only page. */
   readonly pageKeys: number;
   /**
@@ -162,7 +162,7 @@ export const etcdLimits: EtcdLimits = {
   requestsMax: 256,
   runningMax: 512,
   pageBytesMax: 4 * 2 ** 20,
-  answerBytesMax: 8 * 2 ** 20,
+  responseBytesMax: 8 * 2 ** 20,
   pageKeys: 1_000,
   scanPagesMax: 16,
   pagesLoadedMax: 4,

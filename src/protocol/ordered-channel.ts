@@ -20,10 +20,10 @@ import type { ByteRange } from './bytes.ts';
 const channelHeaderBytes = 24;
 
 /**
- * The bits in a frame's flags. `isLast` marks the last part of a message, `wantsAnswer` requests an
+ * The bits in a frame's flags. `isLast` marks the last part of a message, `wantsResponse` requests an
  * acknowledgement, and `wantsRepeat` requests retransmission of all unacknowledged parts.
  */
-const flag = { hasPart: 1, isLast: 2, wantsAnswer: 4, wantsRepeat: 8 } as const;
+const flag = { hasPart: 1, isLast: 2, wantsResponse: 4, wantsRepeat: 8 } as const;
 
 /** Retransmission is requested again after this many further frames have arrived beyond a gap. */
 const framesAfterGapMax = 16;
@@ -86,14 +86,14 @@ export class OrderedChannel {
   }
 
   /**
-   * Queues a copy of a message for the next `flush`. With `wantsAnswer`, the other end acknowledges
+   * Queues a copy of a message for the next `flush`. With `wantsResponse`, the other end acknowledges
    * it immediately.
    */
-  post(message: Uint8Array, { wantsAnswer }: { readonly wantsAnswer: boolean }): void {
+  post(message: Uint8Array, { wantsResponse }: { readonly wantsResponse: boolean }): void {
     const partBytes = this.#options.partBytesMax;
     for (let offset = 0; offset < message.length; offset += partBytes) {
       const part = message.subarray(offset, offset + partBytes);
-      const last = flag.isLast | (wantsAnswer ? flag.wantsAnswer : 0);
+      const last = flag.isLast | (wantsResponse ? flag.wantsResponse : 0);
       const flags = flag.hasPart | (offset + partBytes >= message.length ? last : 0);
       const frame = this.#frame(this.#confirmed + this.#unconfirmed.length, flags, part.length);
       frame.set(part, channelHeaderBytes);
@@ -104,7 +104,7 @@ export class OrderedChannel {
 
   /** Makes the next `flush` request an acknowledgement from the other end. */
   probe(): void {
-    this.#requireControlFrame(flag.wantsAnswer);
+    this.#requireControlFrame(flag.wantsResponse);
   }
 
   /** Sends as many pending frames as there is space for. */
@@ -134,7 +134,7 @@ export class OrderedChannel {
     const flags = bytes.readUInt32LE(start + 16);
     this.#confirm(bytes.readDoubleLE(start + 8));
     if (flags & flag.wantsRepeat) this.#sent = this.#confirmed;
-    if (flags & flag.wantsAnswer) this.#requireControlFrame(0);
+    if (flags & flag.wantsResponse) this.#requireControlFrame(0);
     // The retransmission request may itself have been lost, so repeat it after a probe or many more
     // frames.
     const isProbe = (flags & (flag.hasPart | flag.wantsRepeat)) === 0;

@@ -31,7 +31,7 @@ export const outcome = {
    * The client has stopped waiting for this serial number, so its response is gone. This attempt
    * was not applied.
    */
-  answeredLongAgo: 7,
+  respondedLongAgo: 7,
   /** The session is unknown or has been evicted. This attempt was not applied. */
   sessionExpired: 8,
   /** The command succeeded without consuming a revision. The response may contain a result. */
@@ -82,7 +82,7 @@ export const outcome = {
 
 export type Outcome = (typeof outcome)[keyof typeof outcome];
 
-/** Returns the kebab-case name of an outcome, such as `answered-long-ago`. */
+/** Returns the kebab-case name of an outcome, such as `responded-long-ago`. */
 export function outcomeName(code: Outcome): string {
   const entry = Object.entries(outcome).find(([, value]) => value === code);
   return (entry?.[0] ?? `outcome-${code}`).replace(/[A-Z]/g, (char) => `-${char.toLowerCase()}`);

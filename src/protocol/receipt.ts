@@ -32,7 +32,7 @@ export interface Receipt extends LogPosition {
 }
 
 /**
- * The entries that a leader has proposed without having answered any state machine command in them.
+ * The entries that a leader has proposed without responding to any state machine command in them.
  * The range is empty if `firstIndex` is above `lastIndex`.
  */
 export interface PendingEntries {

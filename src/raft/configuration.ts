@@ -4,7 +4,7 @@
  * A configuration lists voters and learners (members that receive the log but do not vote). During
  * joint consensus (§6) it also lists the outgoing voters, so C_old is `outgoing` and C_new is
  * `voters`. A "membership" is a configuration together with the index of the log entry that
- * introduced it. This file defines these types, validates them and answers simple queries about
+ * introduced it. This file defines these types, validates them and provides simple queries about
  * them. The transitions between configurations are in `membership/change.ts`.
  */
 

@@ -150,7 +150,7 @@ function rejectStale(state: RaftState, message: Message): void {
       rejectRead(state, message);
       return;
     default:
-      // Stale responses and a stale TimeoutNow need no reply.
+      // Stale responses and a stale TimeoutNow need no response.
       return;
   }
 }

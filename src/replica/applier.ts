@@ -17,7 +17,7 @@ import type { SnapshotSink } from '../storage/storage.ts';
 import { DigestCheck } from './corruption/digest-check.ts';
 import type { Proposals } from './proposals.ts';
 import type { ReplicaOptions } from './replica-options.ts';
-import type { Replies } from './replies.ts';
+import type { Responses } from './responses.ts';
 import type { Checkpoint } from './snapshots/checkpoint.ts';
 import { costOf, type Pace } from './snapshots/pace.ts';
 import { replaceState } from './snapshots/snapshot-reader.ts';
@@ -54,7 +54,7 @@ interface ApplierParts extends ReplicaOptions {
   readonly checkpoint: Checkpoint;
   readonly pace: Pace;
   readonly proposals: Proposals;
-  readonly replies: Replies;
+  readonly responses: Responses;
   /** Called after a client's batch is applied, and before the client gets its response. */
   readonly beforeResponse: () => void;
 }
@@ -63,7 +63,7 @@ export class Applier {
   readonly #parts: ApplierParts;
   readonly #checkpoint: Checkpoint;
   readonly #proposals: Proposals;
-  readonly #replies: Replies;
+  readonly #responses: Responses;
   readonly #pace: Pace;
   readonly #digestCheck: DigestCheck;
   #incoming: IncomingSnapshot | undefined;
@@ -100,7 +100,7 @@ export class Applier {
     this.#parts = parts;
     this.#checkpoint = parts.checkpoint;
     this.#proposals = parts.proposals;
-    this.#replies = parts.replies;
+    this.#responses = parts.responses;
     this.#pace = parts.pace;
     this.#digestCheck = new DigestCheck(parts, parts.pace);
     const { log, usage, disk } = parts.storage;
@@ -191,13 +191,13 @@ export class Applier {
       const index = this.#lastApplied + 1;
       const term = storage.log.termAt(index) ?? 0;
       const { waiting, lost } = this.#proposals.takeCommitted(index, term);
-      if (lost) this.#replies.rejectAll(lost, 'not-leader');
+      if (lost) this.#responses.rejectAll(lost, 'not-leader');
       const payload = storage.log.payload(index);
       this.#entryBytes = payload.end - payload.start;
       this.#isAwaited = waiting !== undefined;
       receipts?.beginEntry({ index, term }, machine.settings, raft.currentTerm);
       if (this.#applyConfiguration(index)) continue;
-      const send = waiting && this.#replies.batchResponder(waiting, limits.entryBytesMax);
+      const send = waiting && this.#responses.batchResponder(waiting, limits.entryBytesMax);
       const onResponse =
         send &&
         ((response: Uint8Array): void => {

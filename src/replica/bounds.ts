@@ -32,12 +32,12 @@ export interface NodeBounds extends StoreBounds {
    * The maximum size of one part of a response or watch report. A larger part would delay other
    * frames.
    */
-  readonly answerPartBytesMax: number;
+  readonly responsePartBytesMax: number;
   /**
    * The largest write response that is sent on the control lane, the small ring buffer for urgent
    * messages. This is well below that lane's maximum frame size, which is half of 64 KiB.
    */
-  readonly controlAnswerBytesMax: number;
+  readonly controlResponseBytesMax: number;
   /**
    * The number of changes, ranges and watches that one loop iteration examines to serve watches.
    */
@@ -127,8 +127,8 @@ export const nodeBounds: NodeBounds = {
   orderedClientsMax: 4_096,
   readBytesWanted: 2 ** 21,
   turnReadBytesMax: 2 ** 22,
-  answerPartBytesMax: 2 ** 18,
-  controlAnswerBytesMax: 2 ** 14,
+  responsePartBytesMax: 2 ** 18,
+  controlResponseBytesMax: 2 ** 14,
   watchLooksMax: 40_000,
   watchRemovalsMax: 1_000,
   reportBytesWanted: 2 ** 18,

@@ -7,7 +7,7 @@
  *   batches to the leader. `Applier` applies committed entries.
  * - Reads: `Reads` serves ReadIndex, lease and stale reads when `ReadGate` allows them. `Watches`
  *   streams changes to clients.
- * - Output: `PeerSender` sends Raft messages, and `Replies` sends responses to clients.
+ * - Output: `PeerSender` sends Raft messages, and `Responses` sends responses to clients.
  * - Housekeeping: `LeaseExpiry` expires leases and TTLs, `Checkpoint` saves snapshots, `LogSpace`
  *   trims the log, `UsageMonitor` tracks free space, and `Pace` throttles background work.
  */
@@ -31,7 +31,7 @@ import { Proposer } from './proposer.ts';
 import { ReadGate } from './read-gate.ts';
 import { Reads } from './reads.ts';
 import type { ReplicaOptions } from './replica-options.ts';
-import { Replies } from './replies.ts';
+import { Responses } from './responses.ts';
 import { Checkpoint } from './snapshots/checkpoint.ts';
 import { IdleEntries } from './snapshots/idle-entries.ts';
 import { LogSpace } from './snapshots/log-space.ts';
@@ -46,7 +46,7 @@ export interface ReplicaComponents {
   readonly leader: KnownLeader;
   readonly proposals: Proposals;
   readonly duplicateFilter: DuplicateFilter;
-  readonly replies: Replies;
+  readonly responses: Responses;
   readonly hints: LeaderHints;
   readonly forwards: Forwards;
   readonly clock: NodeClock;
@@ -87,14 +87,14 @@ export function createComponents(
   const proposals = new Proposals(limits.entryBytesMax, bounds.entryBytesWanted);
   const duplicateFilter = new DuplicateFilter(bounds.windowIds);
   const isClient = (actor: ActorId): boolean => members.withActor(actor) === undefined;
-  const replies = new Replies(exchange, isClient, () => leader.actor, bounds);
-  const hints = new LeaderHints(replies, () => {
+  const responses = new Responses(exchange, isClient, () => leader.actor, bounds);
+  const hints = new LeaderHints(responses, () => {
     return { leader: leader.actor, term: raft.currentTerm, ticks: raft.ticks };
   });
-  const forwards = new Forwards({ exchange, replies, forwardsMax: limits.forwardsMax });
+  const forwards = new Forwards({ exchange, responses, forwardsMax: limits.forwardsMax });
   const clock = new NodeClock(options.clock, raft);
-  const reads = new Reads(options, replies, clock);
-  const watches = new Watches(options, replies);
+  const reads = new Reads(options, responses, clock);
+  const watches = new Watches(options, responses);
   const wakes = new Wakes(options);
 
   // Snapshots, membership and free space.
@@ -106,14 +106,14 @@ export function createComponents(
   const storageMaintenance = new StorageMaintenance(options, usage);
 
   // Proposing and applying entries.
-  const parts = { ...options, proposals, replies };
+  const parts = { ...options, proposals, responses };
   const notices = new PendingNotices(parts);
   // A client that has freed space must see that in the gauges as soon as its call resolves.
   const beforeResponse = (): void => {
     if (usage.measureIfShrunk()) options.onSpaceFreed?.();
   };
   const applier = new Applier({ ...parts, checkpoint, pace, beforeResponse });
-  const peers = gateway === undefined ? undefined : new PeerOwners(replies, gateway, bounds);
+  const peers = gateway === undefined ? undefined : new PeerOwners(responses, gateway, bounds);
   const leases = new LeaseExpiry({ ...options.clock, clock, machine, peers, bounds });
   const admission = new Admission(options, usage, space);
   const proposer = new Proposer({ ...parts, space, expiry: leases, admission, processReady });
@@ -121,7 +121,7 @@ export function createComponents(
   const gate = new ReadGate({ ...options, expiry: leases, proposer, onReadable });
 
   // Lock notifications.
-  const lockNotifier = new LockNotifier(replies, options.clock.run, gateway, bounds);
+  const lockNotifier = new LockNotifier(responses, options.clock.run, gateway, bounds);
   machine.onLockUpdate = (request, state) => {
     if (leader.isSelf) lockNotifier.add(request, state);
   };
@@ -130,7 +130,7 @@ export function createComponents(
     leader,
     proposals,
     duplicateFilter,
-    replies,
+    responses,
     hints,
     forwards,
     clock,

@@ -11,7 +11,7 @@ import type { Frame } from '../actor/mailbox/mailbox.ts';
 import type { ActorId } from '../actor/space.ts';
 import { clientFrame, partHeaderBytes } from '../protocol/frames.ts';
 import type { Exchange } from './channel.ts';
-import type { Origin, Replies } from './replies.ts';
+import type { Origin, Responses } from './responses.ts';
 
 interface Forward extends Origin {
   readonly leader: ActorId;
@@ -21,7 +21,7 @@ interface Forward extends Origin {
 
 export interface ForwardsOptions {
   readonly exchange: Exchange;
-  readonly replies: Replies;
+  readonly responses: Responses;
   /** The maximum number of forwarded batches in flight. */
   readonly forwardsMax: number;
 }
@@ -47,11 +47,11 @@ export class Forwards {
    * it.
    */
   send({ bytes, start, end }: Frame, forward: Forward): void {
-    const { exchange, replies, forwardsMax } = this.#options;
+    const { exchange, responses, forwardsMax } = this.#options;
     const id = this.#nextId;
     const channel = this.size < forwardsMax ? exchange.channel(forward.leader) : undefined;
     if (!channel?.begin('bulk', clientFrame.redirectWrite, end - start, id)) {
-      replies.reject(forward, 'overloaded');
+      responses.reject(forward, 'overloaded');
       return;
     }
     channel.bytes.set(bytes.subarray(start, end), channel.offset);
@@ -68,11 +68,11 @@ export class Forwards {
   relayResponse({ correlationId, source, kind, bytes, start, end }: Frame): void {
     const forward = this.#pending.get(correlationId);
     if (forward?.leader !== source) return;
-    if (kind !== clientFrame.partOfReply || isLastPart(bytes, start, end)) {
+    if (kind !== clientFrame.partOfResponse || isLastPart(bytes, start, end)) {
       this.#pending.delete(correlationId);
     }
-    const { replies } = this.#options;
-    replies.send(forward, replies.laneOf(end - start), kind, bytes.subarray(start, end));
+    const { responses } = this.#options;
+    responses.send(forward, responses.laneOf(end - start), kind, bytes.subarray(start, end));
   }
 
   /**
@@ -82,7 +82,7 @@ export class Forwards {
     const forward = this.#pending.get(correlationId);
     if (forward?.leader !== source) return;
     forward.sinceTick = tick;
-    this.#options.replies.notify(forward, kind);
+    this.#options.responses.notify(forward, kind);
   }
 
   /** Responds with `in-doubt` to all batches that were forwarded to a node other than `leader`. */
@@ -102,7 +102,7 @@ export class Forwards {
     for (const [id, forward] of this.#pending) {
       if (!isLost(forward)) continue;
       this.#pending.delete(id);
-      this.#options.replies.reject(forward, 'in-doubt');
+      this.#options.responses.reject(forward, 'in-doubt');
     }
   }
 }

@@ -30,7 +30,7 @@ import type { PeerOwners } from './leases/peer-owners.ts';
 import type { Proposer } from './proposer.ts';
 import type { Reads } from './reads.ts';
 import type { ReplicaOptions } from './replica-options.ts';
-import { type Origin, originOf, type Replies } from './replies.ts';
+import { type Origin, originOf, type Responses } from './responses.ts';
 import type { LogSpace } from './snapshots/log-space.ts';
 import type { Wakes } from './wakes.ts';
 import type { Watches } from './watches/watches.ts';
@@ -42,7 +42,7 @@ export class FrameRouter {
   readonly #members: MemberTable;
   readonly #leader: KnownLeader;
   readonly #duplicateFilter: DuplicateFilter;
-  readonly #replies: Replies;
+  readonly #responses: Responses;
   readonly #hints: LeaderHints;
   readonly #forwards: Forwards;
   readonly #reads: Reads;
@@ -59,7 +59,7 @@ export class FrameRouter {
     this.#members = options.members;
     this.#leader = components.leader;
     this.#duplicateFilter = components.duplicateFilter;
-    this.#replies = components.replies;
+    this.#responses = components.responses;
     this.#hints = components.hints;
     this.#forwards = components.forwards;
     this.#reads = components.reads;
@@ -84,10 +84,10 @@ export class FrameRouter {
       case clientFrame.redirectWrite:
         if (!this.#duplicateFilter.isFirst(frame)) return;
         if (this.#leader.isSelf) this.#proposer.addClientBatch(frame, origin);
-        else this.#replies.reject(origin, 'not-leader');
+        else this.#responses.reject(origin, 'not-leader');
         return;
-      case clientFrame.writeReply:
-      case clientFrame.partOfReply:
+      case clientFrame.writeResponse:
+      case clientFrame.partOfResponse:
       case clientFrame.refusal:
         this.#forwards.relayResponse(frame);
         return;
@@ -144,7 +144,7 @@ export class FrameRouter {
   /** Forwards a client's write to the leader, or rejects it if no leader is known. */
   #forward(frame: Frame, origin: Origin): void {
     const leader = this.#leader.actor;
-    if (leader === undefined) this.#replies.reject(origin, 'no-leader');
+    if (leader === undefined) this.#responses.reject(origin, 'no-leader');
     else this.#forwards.send(frame, { ...origin, leader, sinceTick: this.#raft.ticks });
   }
 }

@@ -4,7 +4,7 @@
  */
 import type { ActorId } from '../actor/space.ts';
 import { clientFrame, leaderHintBytes, noActor } from '../protocol/frames.ts';
-import type { Replies } from './replies.ts';
+import type { Responses } from './responses.ts';
 
 export interface Leadership {
   readonly leader: ActorId | undefined;
@@ -17,13 +17,13 @@ export interface Leadership {
 const reminderTicks = 50;
 
 export class LeaderHints {
-  readonly #replies: Replies;
+  readonly #responses: Responses;
   readonly #leadership: () => Leadership;
   /** The connected clients, each with the tick at which it was last sent a hint. */
   readonly #notifiedAt = new Map<ActorId, number>();
 
-  constructor(replies: Replies, leadership: () => Leadership) {
-    this.#replies = replies;
+  constructor(responses: Responses, leadership: () => Leadership) {
+    this.#responses = responses;
     this.#leadership = leadership;
   }
 
@@ -34,7 +34,7 @@ export class LeaderHints {
     body.writeUInt32LE(leader ?? noActor, 0);
     body.writeDoubleLE(term, 8);
     const origin = { actor: client, incarnation: 0, requestId: 0 };
-    this.#replies.send(origin, 'control', clientFrame.leaderHint, body);
+    this.#responses.send(origin, 'control', clientFrame.leaderHint, body);
     this.#notifiedAt.set(client, ticks);
   }
 

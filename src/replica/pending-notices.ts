@@ -8,14 +8,14 @@
 import { clientFrame } from '../protocol/frames.ts';
 import type { Proposals } from './proposals.ts';
 import type { ReplicaOptions } from './replica-options.ts';
-import type { Replies } from './replies.ts';
+import type { Responses } from './responses.ts';
 
 /** Just below the default heartbeat interval, which is the longest time between two ticks. */
 const intervalMs = 40;
 
 interface NoticeParts extends Pick<ReplicaOptions, 'raft'> {
   readonly proposals: Proposals;
-  readonly replies: Replies;
+  readonly responses: Responses;
 }
 
 export class PendingNotices {
@@ -33,10 +33,10 @@ export class PendingNotices {
   /** Sends a round of notices if one is due. */
   tick(nowMs: number): void {
     if (nowMs < this.#dueMs) return;
-    const { raft, proposals, replies } = this.#parts;
+    const { raft, proposals, responses } = this.#parts;
     // The clients of a leader that has lost its quorum should try another node.
     const origins = raft.hasActiveQuorum ? proposals.waitingThrough(this.#lastIndex) : [];
-    for (const origin of origins) replies.notify(origin, clientFrame.writePending);
+    for (const origin of origins) responses.notify(origin, clientFrame.writePending);
     this.#dueMs = nowMs + intervalMs;
     this.#lastIndex = raft.lastLogIndex;
   }

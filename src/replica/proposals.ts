@@ -14,7 +14,7 @@ import { kindOfBatch } from '../protocol/batch-check.ts';
 import { type ByteRange, bytesIn, copyBytes, viewOf } from '../protocol/bytes.ts';
 import { batchField } from '../protocol/command.ts';
 import { nodeBounds } from './bounds.ts';
-import type { Origin } from './replies.ts';
+import type { Origin } from './responses.ts';
 
 /**
  * An entry that was proposed and is not applied yet. `origins` has one item per batch, in payload

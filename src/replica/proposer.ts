@@ -18,14 +18,14 @@ import type { Admission } from './admission.ts';
 import type { LeaseExpiry } from './leases/lease-expiry.ts';
 import type { Proposals } from './proposals.ts';
 import type { ReplicaParts } from './replica-options.ts';
-import { nobody, type Origin, type Replies } from './replies.ts';
+import { nobody, type Origin, type Responses } from './responses.ts';
 import type { LogSpace } from './snapshots/log-space.ts';
 import { WriteOrder } from './write-order.ts';
 
 export interface ProposerParts extends ReplicaParts {
   readonly settings: StoreSettings;
   readonly proposals: Proposals;
-  readonly replies: Replies;
+  readonly responses: Responses;
   readonly space: LogSpace;
   readonly expiry: LeaseExpiry;
   readonly admission: Admission;
@@ -74,19 +74,19 @@ export class Proposer {
 
   /** Adds a client's batch to the next entry, or sends the client a rejection. */
   addClientBatch(batch: ByteRange, origin: Origin): void {
-    const { proposals, replies, admission, limits } = this.#parts;
+    const { proposals, responses, admission, limits } = this.#parts;
     // Validate early if the clock batch is still to come, so that malformed input adds nothing to
     // the log.
     const isWellFormed =
       this.#hasClockBatch || isOneBatch(viewOf(batch.bytes), batch.start, batch.end);
     if (!isWellFormed || batch.end - batch.start > limits.entryBytesMax) {
-      replies.reject(origin, 'malformed');
+      responses.reject(origin, 'malformed');
       return;
     }
     const isClosed = this.isSealed || this.#parts.receipts?.mayLead === false;
     const admitted = isClosed ? 'no-leader' : admission.admit(batch, proposals.unstoredBytes);
     if (typeof admitted === 'string') {
-      replies.reject(origin, admitted);
+      responses.reject(origin, admitted);
       return;
     }
     if (!this.#hasClockBatch) this.#addClockBatch();
@@ -96,13 +96,13 @@ export class Proposer {
   }
 
   #add(batch: ByteRange, origin: Origin): void {
-    const { proposals, replies, expiry } = this.#parts;
+    const { proposals, responses, expiry } = this.#parts;
     if (!this.#hasClockBatch) this.#addClockBatch();
     const rejection = this.#makeSpace(batch.end - batch.start);
     if (rejection !== undefined && !this.#hasClockBatch) this.#reject([origin], rejection);
-    else if (!this.#order.accept(batch)) replies.reject(origin, 'out-of-order');
+    else if (!this.#order.accept(batch)) responses.reject(origin, 'out-of-order');
     else if (!proposals.add(batch, origin, expiry.timeMs)) {
-      replies.reject(origin, 'malformed');
+      responses.reject(origin, 'malformed');
     }
   }
 
@@ -197,7 +197,7 @@ export class Proposer {
   }
 
   #reject(origins: readonly Origin[], reason: RejectionReason): RejectionReason {
-    this.#parts.replies.rejectAll(origins, reason);
+    this.#parts.responses.rejectAll(origins, reason);
     this.#order.clear();
     if (origins.includes(nobody)) {
       // No client will retry the leader's own batches, so reset the state that generates them.

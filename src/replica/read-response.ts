@@ -12,7 +12,7 @@ import type { RejectionReason } from '../protocol/frames.ts';
 import type { ReadTime } from '../state-machine/queries/query.ts';
 import type { StateMachine } from '../state-machine/state-machine.ts';
 import { type NodeBounds, nodeBounds } from './bounds.ts';
-import type { Origin, Replies } from './replies.ts';
+import type { Origin, Responses } from './responses.ts';
 
 /** A batch of reads, and the client that requested it. */
 export interface ReadRequest extends Origin {
@@ -40,15 +40,15 @@ export function respondToRead(
   machine: StateMachine,
   request: ReadRequest,
   { index, entryBytesMax, clock, bounds = nodeBounds }: ReadResponseOptions,
-  replies: Replies,
+  responses: Responses,
 ): number {
   const bytesWanted = Math.min(bounds.readBytesWanted, 2 * entryBytesMax);
   const response = query(() => machine.query(request.batch, index, bytesWanted, clock));
   if (typeof response === 'string') {
-    replies.reject(request, response);
+    responses.reject(request, response);
     return 0;
   }
-  replies.sendParts(request, response, entryBytesMax);
+  responses.sendParts(request, response, entryBytesMax);
   return response.end - response.start;
 }
 
@@ -61,7 +61,7 @@ function query(execute: () => ByteRange): ByteRange | RejectionReason {
     return execute();
   } catch (error) {
     if (isRaftError(error, 'RAFT_BROKEN_INVARIANT')) return 'malformed';
-    if (isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) return 'answer-too-large';
+    if (isRaftError(error, 'RAFT_VALUE_TOO_LARGE')) return 'response-too-large';
     throw error;
   }
 }

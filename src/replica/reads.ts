@@ -19,7 +19,7 @@ import type { NodeClock } from './node-clock.ts';
 import type { ReadGate } from './read-gate.ts';
 import { type ReadRequest, respondToRead } from './read-response.ts';
 import type { ReplicaOptions } from './replica-options.ts';
-import type { Origin, Replies } from './replies.ts';
+import type { Origin, Responses } from './responses.ts';
 
 interface Read extends ReadRequest {
   /** One of `consistencyCode`. */
@@ -35,7 +35,7 @@ interface Read extends ReadRequest {
 
 export class Reads {
   readonly #parts: ReplicaOptions;
-  readonly #replies: Replies;
+  readonly #responses: Responses;
   readonly #clock: NodeClock;
   /** Reads that have arrived since the last call of `requestReadIndex`. */
   #received: Read[] = [];
@@ -51,10 +51,10 @@ export class Reads {
   /** The number of read requests (frames) served. */
   served = 0;
 
-  constructor(parts: ReplicaOptions, replies: Replies, clock: NodeClock) {
+  constructor(parts: ReplicaOptions, responses: Responses, clock: NodeClock) {
     this.#clock = clock;
     this.#parts = parts;
-    this.#replies = replies;
+    this.#responses = responses;
   }
 
   get pending(): number {
@@ -75,7 +75,7 @@ export class Reads {
   receive({ bytes, start, end }: Frame, origin: Origin): void {
     const from = start + readHeaderBytes;
     if (end < from) {
-      this.#replies.reject(origin, 'malformed');
+      this.#responses.reject(origin, 'malformed');
       return;
     }
     const copy = Buffer.from(bytes.subarray(from, end));
@@ -103,7 +103,8 @@ export class Reads {
     if (reads.length === 0) return;
     const result = this.#parts.raft.readIndex();
     if (result.accepted) this.#unconfirmed.set(result.readId, { reads, sinceTick: tick });
-    else this.#replies.rejectAll(reads, result.reason === 'no-leader' ? 'no-leader' : 'overloaded');
+    else
+      this.#responses.rejectAll(reads, result.reason === 'no-leader' ? 'no-leader' : 'overloaded');
   }
 
   /** Handles a ReadIndex result: the reads can be served once `index` has been applied. */
@@ -113,7 +114,7 @@ export class Reads {
 
   abort(readIds: readonly number[]): void {
     for (const readId of readIds) {
-      this.#replies.rejectAll(this.#take(readId), 'read-aborted');
+      this.#responses.rejectAll(this.#take(readId), 'read-aborted');
     }
   }
 
@@ -149,16 +150,16 @@ export class Reads {
         this.#confirmed.push(one);
         hasMore ||= one.index <= lastApplied;
       } else if (gate.mayHaveExpiredData && read.mayRetryAtLeader) {
-        this.#replies.reject(read, 'read-aborted');
+        this.#responses.reject(read, 'read-aborted');
       } else if (askedMs !== undefined && this.#mustWait(read, askedMs)) {
         // Wait for the expired key to be deleted, but not forever. This node may be partitioned,
         // and another node may already have applied the delete.
         if (nowMs - askedMs < patienceTicks * clock.tickMs) this.#confirmed.push(one);
-        else this.#replies.reject(read, 'read-aborted');
+        else this.#responses.reject(read, 'read-aborted');
       } else {
         const time = hasClock ? { nowMs, receivedMs: askedMs } : undefined;
         const options = { index: lastApplied, entryBytesMax, clock: time, bounds };
-        bytesLeft -= respondToRead(machine, read, options, this.#replies);
+        bytesLeft -= respondToRead(machine, read, options, this.#responses);
         this.served += 1;
       }
     }
@@ -172,7 +173,7 @@ export class Reads {
       ...this.#confirmed.map(({ read }) => read),
       ...[...this.#unconfirmed.keys()].flatMap((readId) => this.#take(readId)),
     ];
-    this.#replies.rejectAll(reads, 'stopping');
+    this.#responses.rejectAll(reads, 'stopping');
   }
 
   #mustWait({ consistency, batch }: Read, askedMs: number): boolean {

@@ -31,7 +31,7 @@ import type { Proposer } from './proposer.ts';
 import type { ReadGate } from './read-gate.ts';
 import type { Reads } from './reads.ts';
 import type { ReplicaOptions } from './replica-options.ts';
-import type { Replies } from './replies.ts';
+import type { Responses } from './responses.ts';
 import type { StorageMaintenance } from './storage-maintenance.ts';
 import type { Wakes } from './wakes.ts';
 
@@ -45,7 +45,7 @@ export class ReadyProcessor {
   readonly #storage: Storage;
   readonly #leader: KnownLeader;
   readonly #proposals: Proposals;
-  readonly #replies: Replies;
+  readonly #responses: Responses;
   readonly #hints: LeaderHints;
   readonly #forwards: Forwards;
   readonly #reads: Reads;
@@ -71,7 +71,7 @@ export class ReadyProcessor {
     this.#storage = options.storage;
     this.#leader = components.leader;
     this.#proposals = components.proposals;
-    this.#replies = components.replies;
+    this.#responses = components.responses;
     this.#hints = components.hints;
     this.#forwards = components.forwards;
     this.#reads = components.reads;
@@ -182,7 +182,7 @@ export class ReadyProcessor {
     if (role === 'candidate' || role === 'pre-candidate') this.campaigns += 1;
     if (role === 'leader' && !this.#leader.isSelf) this.electionsWon += 1;
     if (this.#leader.isSelf && role !== 'leader') {
-      this.#replies.rejectAll(this.#proposals.takeAll(), 'in-doubt');
+      this.#responses.rejectAll(this.#proposals.takeAll(), 'in-doubt');
     }
     this.#leader.isSelf = role === 'leader';
     this.#requestMaintenance();

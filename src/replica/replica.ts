@@ -21,7 +21,7 @@
  * each tick, or just before a follower becomes quiescent (idle, with its timers stopped).
  *
  * Nothing here awaits. Between two calls, every client request that still needs a response is held
- * in exactly one of four places: `Proposals`, `Forwards`, `Reads` or `Replies`.
+ * in exactly one of four places: `Proposals`, `Forwards`, `Reads` or `Responses`.
  */
 
 import type { Frame } from '../actor/mailbox/mailbox.ts';
@@ -52,7 +52,7 @@ import type { ReadGate } from './read-gate.ts';
 import type { Reads } from './reads.ts';
 import { ReadyProcessor } from './ready-processor.ts';
 import type { ReplicaOptions } from './replica-options.ts';
-import type { Replies } from './replies.ts';
+import type { Responses } from './responses.ts';
 import type { Checkpoint } from './snapshots/checkpoint.ts';
 import type { ExportStream } from './snapshots/export-stream.ts';
 import type { IdleEntries } from './snapshots/idle-entries.ts';
@@ -96,7 +96,7 @@ export class Replica {
   readonly #leader: KnownLeader;
   readonly #proposals: Proposals;
   readonly #duplicateFilter: DuplicateFilter;
-  readonly #replies: Replies;
+  readonly #responses: Responses;
   readonly #hints: LeaderHints;
   readonly #forwards: Forwards;
   readonly #reads: Reads;
@@ -146,7 +146,7 @@ export class Replica {
     this.#leader = components.leader;
     this.#proposals = components.proposals;
     this.#duplicateFilter = components.duplicateFilter;
-    this.#replies = components.replies;
+    this.#responses = components.responses;
     this.#hints = components.hints;
     this.#forwards = components.forwards;
     this.#reads = components.reads;
@@ -198,7 +198,7 @@ export class Replica {
    */
   detachClient(actor: ActorId): void {
     this.#hints.forget(actor);
-    this.#replies.forget(actor);
+    this.#responses.forget(actor);
     this.#duplicateFilter.forget(actor);
     // The gateway represents clients in other processes, which outlive it. Their history holds are
     // kept until the restarted gateway reports which revisions they need.
@@ -225,7 +225,7 @@ export class Replica {
    * `Infinity` if it can sleep indefinitely.
    */
   get dueTicks(): number {
-    const waiting = this.#forwards.size + this.#reads.pending + this.#replies.size;
+    const waiting = this.#forwards.size + this.#reads.pending + this.#responses.size;
     const isPaced = this.#waitsForBudget;
     if (this.#storageMaintenance.isDue || waiting > 0 || this.#wakes.hasPendingWakes || isPaced)
       return 1;
@@ -274,7 +274,7 @@ export class Replica {
     const { commitIndex } = this.#raft;
     if (needsMaintenance || this.#ready.hasPostponedSync) this.#ready.process();
     const hasCommitted = this.#raft.commitIndex > commitIndex;
-    if (this.#replies.size > 0) this.#replies.flush();
+    if (this.#responses.size > 0) this.#responses.flush();
     this.#wakes.endTurn();
     if (needsStorageMaintenance) this.#storageMaintenance.run(this.#applier.lastApplied);
     this.#pendingTick = undefined;
@@ -350,7 +350,7 @@ export class Replica {
       forwarded: this.#forwards.count,
       messagesRefused: this.#sender.droppedCount,
       pending:
-        this.#proposals.pending + this.#forwards.size + this.#reads.pending + this.#replies.size,
+        this.#proposals.pending + this.#forwards.size + this.#reads.pending + this.#responses.size,
     };
   }
 
@@ -390,13 +390,13 @@ export class Replica {
    * that their outcome is unknown.
    */
   close(): void {
-    this.#replies.rejectAll(this.#proposals.takeAll(), 'in-doubt');
+    this.#responses.rejectAll(this.#proposals.takeAll(), 'in-doubt');
     this.#forwards.failUnlessSentTo(undefined);
     this.#reads.close();
     const { id } = this.#options.self;
     const message = `Node '${id}' stopped while it was exporting a snapshot. Try the export again.`;
     this.#checkpoint.cancelExports(new RaftError('RAFT_NODE_DOWN', message));
-    this.#replies.flush();
+    this.#responses.flush();
     try {
       if (this.#storedByAll !== undefined) this.#space.shrink(this.#storedByAll);
     } finally {

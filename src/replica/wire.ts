@@ -62,10 +62,25 @@ function byKind<T>(of: (kind: MessageKind, position: number) => T): Record<Messa
   return Object.fromEntries(entries) as Record<MessageKind, T>;
 }
 
+/** The names of the client frames. They are public, because fault rules select frames by name. */
+const clientKindNames: Readonly<Record<keyof typeof clientFrame, string>> = {
+  write: 'write',
+  redirectWrite: 'redirect-write',
+  read: 'read',
+  writeResponse: 'write-reply',
+  partOfResponse: 'part-of-reply',
+  refusal: 'refusal',
+  leaderHint: 'leader-hint',
+  lockNews: 'lock-news',
+  writePending: 'write-pending',
+  watch: 'watch',
+  hold: 'hold',
+};
+
 const clientKinds = new Map<number, string>(
-  Object.entries(clientFrame).map(([name, code]) => [
-    code,
-    name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`),
+  Object.entries(clientKindNames).map(([key, name]) => [
+    clientFrame[key as keyof typeof clientFrame],
+    name,
   ]),
 );
 

@@ -2,7 +2,7 @@
  * The internal limits of the store's state machine. No option changes them. They are collected in
  * one object so that the simulator can make them tiny and reach the edge cases.
  *
- * The limits inherited from `ResponseLimits` affect the results of commands, and `rowAnswersMax`
+ * The limits inherited from `ResponseLimits` affect the results of commands, and `rowResponsesMax`
  * affects the state digest. They are therefore part of the versioned rules for applying the log
  * (`settings.ts`): all nodes of a cluster, and every replay of its log, must use the same values.
  */
@@ -10,7 +10,7 @@ import { type ResponseLimits, responseLimits } from './sessions/response-limits.
 
 export interface StoreBounds extends ResponseLimits {
   /** The maximum number of cached responses in one session row of a snapshot. */
-  readonly rowAnswersMax: number;
+  readonly rowResponsesMax: number;
   /** How many sessions a lowered limit evicts between two checks of the work budget. */
   readonly evictedAtOnce: number;
   /** The maximum number of keys that one batch of reads scans, shared among its range reads. */
@@ -49,7 +49,7 @@ export interface StoreBounds extends ResponseLimits {
 
 export const storeBounds: StoreBounds = {
   ...responseLimits,
-  rowAnswersMax: 512,
+  rowResponsesMax: 512,
   evictedAtOnce: 1_024,
   pageLooksMax: 20_000,
   pageBytesMax: 2 ** 18,

@@ -51,9 +51,9 @@ interface OpenEntry extends EntryPosition {
   commands: number;
   /**
    * What comes next for the batch: read its header (`next`), look it up in its session (`open`),
-   * apply its `commands`, or deliver its response (`answer`).
+   * apply its `commands`, or deliver its response (`respond`).
    */
-  stage: 'next' | 'open' | 'commands' | 'answer';
+  stage: 'next' | 'open' | 'commands' | 'respond';
   session: Session | undefined;
   /**
    * Measures the response, to stop the batch early. Set only if there is little space for the
@@ -207,7 +207,7 @@ export class EntryApplier {
     const wasDeferred = machines.size > 0 && sessions.isDeferred(clientId);
     entry.session = clientId === 0 ? undefined : sessions.open(clientId, batch, time.sessionMs);
     entry.response = clientId === 0 ? undefined : this.#earlierResponse(entry.session, entry.index);
-    entry.stage = entry.response === undefined ? 'commands' : 'answer';
+    entry.stage = entry.response === undefined ? 'commands' : 'respond';
     this.causes = entry.response && this.#recentCauses.recall(batch);
     if (entry.response !== undefined) return this.#publisher.publish();
     entry.revision = contents.records.revision;
@@ -270,7 +270,7 @@ export class EntryApplier {
     }
     if (count === 1 && internalOps.includes(batch.op)) entry.commands -= 1;
     entry.response = response;
-    entry.stage = 'answer';
+    entry.stage = 'respond';
     return this.#publisher.publish();
   }
 
@@ -282,7 +282,7 @@ export class EntryApplier {
     const batch = this.#reader;
     if (session === undefined) return this.#reject(batch, index, outcome.sessionExpired);
     if (batch.firstSerial >= session.floor) return session.cachedResponse(batch.firstSerial);
-    return this.#reject(batch, index, outcome.answeredLongAgo);
+    return this.#reject(batch, index, outcome.respondedLongAgo);
   }
 
   /**

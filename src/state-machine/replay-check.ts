@@ -108,7 +108,7 @@ export class ReplayCheck {
       const [, , , code, since = index] = this.#stampIn(settings) ?? [];
       if (code !== undefined) this.#claims.push({ index, term, code, since });
     }
-    // A later leader may have answered a retry of a pending command.
+    // A later leader may have responded to a retry of a pending command.
     const isOvertaken = (this.#claims[0]?.term ?? 0) > (pending?.term ?? 0);
     this.#pending = isOvertaken ? undefined : pending;
     for (const receipt of receipts) {

@@ -20,7 +20,7 @@ export interface StoreLimits {
   readonly sessionsMax: number;
   /**
    * How many serial numbers a client may have in flight. A number this far below the newest is
-   * treated as answered long ago, even if the client is still waiting for its response.
+   * treated as finished long ago, even if the client is still waiting for its response.
    */
   readonly serialWindowMax: number;
   /** A session expires after this long without a batch. */

@@ -42,9 +42,9 @@ class GuestThread {
   }
 
   async order(order: GuestOrder): Promise<unknown> {
-    const answered = once(this.worker, 'message');
+    const responded = once(this.worker, 'message');
     this.worker.postMessage(order);
-    const [{ value, error }] = (await answered) as [{ value?: unknown; error?: ErrorRecord }];
+    const [{ value, error }] = (await responded) as [{ value?: unknown; error?: ErrorRecord }];
     if (error) throw unpackError(error);
     return value;
   }

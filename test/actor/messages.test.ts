@@ -85,7 +85,7 @@ test.serial(
       { code: 'RAFT_CONTROL_FAILED' },
       'a name of every object is no kind',
     );
-    await t.throwsAsync(supervisor.ask(ref, { kind: 'answerFunction' }), {
+    await t.throwsAsync(supervisor.ask(ref, { kind: 'returnFunction' }), {
       code: 'RAFT_VALUE_NOT_CLONEABLE',
     });
     t.is(await supervisor.ask(ref, { kind: 'incarnation' }), 1);

@@ -11,11 +11,12 @@ import {
 
 /**
  * Applies these reactions to the first requests, in order. Later requests, and all session
- * registrations, are answered normally.
+ * registrations, get a normal response.
  */
 export function reactions(cluster: FakeCluster, ...first: readonly Reaction[]): void {
   const left = [...first];
-  cluster.reaction = (request) => (isRegistration(request) ? 'answer' : (left.shift() ?? 'answer'));
+  cluster.reaction = (request) =>
+    isRegistration(request) ? 'respond' : (left.shift() ?? 'respond');
 }
 
 export function isRegistration(request: Request): boolean {

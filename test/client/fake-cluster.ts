@@ -44,13 +44,13 @@ import { ManualClock } from './manual-clock.ts';
 
 /** How a node handles a request. */
 export type Reaction =
-  | 'answer'
+  | 'respond'
   /** The request is dropped. */
   | 'lose'
   /** The request is applied, but its response is lost. */
-  | 'lose-answer'
+  | 'lose-response'
   /** The request is applied, and its response is sent twice. */
-  | 'answer-twice'
+  | 'respond-twice'
   /** The request arrives twice, and both copies are processed. */
   | 'copy'
   /** The request is held until `release()`. */
@@ -90,7 +90,7 @@ export class FakeCluster implements AsyncDisposable {
   /** Every request that arrived, in order. */
   readonly requests: Request[] = [];
   /** Decides the reaction to each request. */
-  reaction: (request: Request) => Reaction = () => 'answer';
+  reaction: (request: Request) => Reaction = () => 'respond';
   lastIndex = 0;
   hasLeft = false;
   /** Tells the client which nodes have failed permanently. */
@@ -232,19 +232,19 @@ export class FakeCluster implements AsyncDisposable {
   /** Applies a write to the state machine, and returns the response. */
   apply(body: Buffer): Buffer {
     this.lastIndex += 1;
-    let answer = Buffer.alloc(0);
+    let response = Buffer.alloc(0);
     const payload = { bytes: body, start: 0, end: body.length };
     this.machine.apply(payload, { index: this.lastIndex, term: 1 }, (bytes) => {
-      answer = Buffer.from(bytes);
+      response = Buffer.from(bytes);
     });
-    return answer;
+    return response;
   }
 
   /** Returns the response to a read. It is empty for a read that waits for changes. */
   query(body: Buffer): Buffer {
     const request = { bytes: body, start: readHeaderBytes, end: body.length };
-    const answer = this.machine.query(request, this.lastIndex);
-    return Buffer.from(answer?.bytes.subarray(answer.start, answer.end) ?? []);
+    const response = this.machine.query(request, this.lastIndex);
+    return Buffer.from(response?.bytes.subarray(response.start, response.end) ?? []);
   }
 }
 
@@ -302,7 +302,7 @@ export class FakeNode {
   }
 
   /** Processes the requests that were held. */
-  release(reaction: Reaction = 'answer'): void {
+  release(reaction: Reaction = 'respond'): void {
     const held = this.#held;
     this.#held = [];
     for (const request of held) this.#meet(request, reaction);
@@ -337,7 +337,7 @@ export class FakeNode {
   }
 
   send(kind: number, body: Uint8Array, requestId: number): void {
-    const lane = kind === clientFrame.partOfReply ? 'bulk' : 'control';
+    const lane = kind === clientFrame.partOfResponse ? 'bulk' : 'control';
     this.#unsent.push({ lane, kind, body, requestId });
     this.#flush();
   }
@@ -346,34 +346,38 @@ export class FakeNode {
     if (typeof reaction === 'object') this.#refuse(request, reaction.refuse, reaction.leader);
     else if (reaction === 'hold') this.#held.push(request);
     else if (reaction !== 'lose') {
-      this.#answer(request, reaction === 'lose-answer' ? 0 : reaction === 'answer-twice' ? 2 : 1);
-      if (reaction === 'copy') this.#answer(request, 1);
+      this.#respond(
+        request,
+        reaction === 'lose-response' ? 0 : reaction === 'respond-twice' ? 2 : 1,
+      );
+      if (reaction === 'copy') this.#respond(request, 1);
     }
   }
 
-  #answer({ kind, body, requestId }: Request, times: number): void {
+  #respond({ kind, body, requestId }: Request, times: number): void {
     const { cluster } = this.#around;
     if (kind === 'write') {
-      const answer = cluster.apply(body);
+      const response = cluster.apply(body);
       for (let time = 0; time < times; time += 1)
-        this.send(clientFrame.writeReply, answer, requestId);
+        this.send(clientFrame.writeResponse, response, requestId);
       return;
     }
-    const answer = cluster.query(body);
+    const response = cluster.query(body);
     for (let time = 0; time < times; time += 1) {
-      for (const part of this.parts(answer)) this.send(clientFrame.partOfReply, part, requestId);
+      for (const part of this.parts(response))
+        this.send(clientFrame.partOfResponse, part, requestId);
     }
   }
 
   /** Splits a read response into the parts in which it is sent. */
-  parts(answer: Buffer): Buffer[] {
+  parts(response: Buffer): Buffer[] {
     const { fragmentBytesMax } = this.#around.cluster;
     const parts: Buffer[] = [];
-    for (let offset = 0; offset < answer.length; offset += fragmentBytesMax) {
+    for (let offset = 0; offset < response.length; offset += fragmentBytesMax) {
       const part = Buffer.alloc(readHeaderBytes);
       part.writeUInt32LE(offset, 0);
-      part.writeUInt32LE(answer.length, 4);
-      parts.push(Buffer.concat([part, answer.subarray(offset, offset + fragmentBytesMax)]));
+      part.writeUInt32LE(response.length, 4);
+      parts.push(Buffer.concat([part, response.subarray(offset, offset + fragmentBytesMax)]));
     }
     return parts;
   }

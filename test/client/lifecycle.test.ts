@@ -31,7 +31,7 @@ test('a call that is aborted before it is sent rejects with the reason and sends
 test('a call aborted in flight rejects with the reason, and its late response is harmless', async (t) => {
   await using cluster = new FakeCluster();
   const controller = new AbortController();
-  cluster.reaction = (request) => (serialsOf(request).clientId === 0 ? 'answer' : 'hold');
+  cluster.reaction = (request) => (serialsOf(request).clientId === 0 ? 'respond' : 'hold');
 
   const aborted = watch(cluster.client.set('k', 1, { signal: controller.signal }));
   const neighbour = watch(cluster.client.set('l', 1));
@@ -51,7 +51,7 @@ test('a signal aborts all pending calls that use it, even after some others have
   await using cluster = new FakeCluster();
   const controller = new AbortController();
   const { signal } = controller;
-  cluster.reaction = ({ kind }) => (kind === 'read' ? 'lose' : 'answer');
+  cluster.reaction = ({ kind }) => (kind === 'read' ? 'lose' : 'respond');
 
   const write = watch(cluster.client.set('k', 1, { signal }));
   const read = watch(cluster.client.get('k', { signal }));
@@ -66,11 +66,11 @@ test('a signal aborts all pending calls that use it, even after some others have
 test('aborted writes no longer count toward serialWindowMax, so a waiting write proceeds', async (t) => {
   await using cluster = new FakeCluster({ client: { serialWindowMax: 2 } });
   const controller = new AbortController();
-  cluster.reaction = (request) => (serialsOf(request).clientId === 0 ? 'answer' : 'lose');
+  cluster.reaction = (request) => (serialsOf(request).clientId === 0 ? 'respond' : 'lose');
   void watch(cluster.client.set('k', 1, { signal: controller.signal }));
   void watch(cluster.client.set('k', 2, { signal: controller.signal, timeoutMs: 50 }));
   await cluster.settle();
-  cluster.reaction = () => 'answer';
+  cluster.reaction = () => 'respond';
 
   const waiting = watch(cluster.client.set('k', 3));
   await cluster.settle();
@@ -84,7 +84,7 @@ test('aborted writes no longer count toward serialWindowMax, so a waiting write 
 test('no listener is left on a signal, regardless of how its calls settled', async (t) => {
   await using cluster = new FakeCluster();
   const { signal } = new AbortController();
-  cluster.reaction = ({ kind }) => (kind === 'read' ? 'lose' : 'answer');
+  cluster.reaction = ({ kind }) => (kind === 'read' ? 'lose' : 'respond');
 
   const writes = Array.from({ length: 50 }, (_, at) =>
     watch(cluster.client.set('k', at, { signal, timeoutMs: 100 + (at % 2) })),
@@ -109,7 +109,7 @@ test('the client has an active timer only while calls are pending', async (t) =>
   const call = watch(cluster.client.set('k', 1));
   await cluster.advance(100);
   t.is(cluster.clock.timers, 1);
-  cluster.reaction = () => 'answer';
+  cluster.reaction = () => 'respond';
   for (const node of cluster.nodes) node.release();
   await cluster.advance(20);
 
@@ -130,7 +130,7 @@ test('a session registration is abandoned when its only call is aborted, and the
 
   t.is(call.error, 'enough');
   t.is(cluster.clock.timers, 0);
-  cluster.reaction = () => 'answer';
+  cluster.reaction = () => 'respond';
   const next = watch(cluster.client.set('k', 2));
   await cluster.settle();
   t.is(next.summary, 'done');

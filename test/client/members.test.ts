@@ -22,7 +22,7 @@ function replace(cluster: FakeCluster, id: string): void {
 
 test('a write applied by a removed node is retried elsewhere immediately and takes effect once', async (t) => {
   await using cluster = await ready();
-  reactions(cluster, 'lose-answer');
+  reactions(cluster, 'lose-response');
   const call = watch(cluster.client.increment('count'));
   await cluster.settle();
 
@@ -36,7 +36,7 @@ test('a write applied by a removed node is retried elsewhere immediately and tak
 
 test('a call pinned to a removed node fails, and never reaches the node that reuses its slot', async (t) => {
   await using cluster = await ready();
-  reactions(cluster, 'lose-answer');
+  reactions(cluster, 'lose-response');
   const sent = watch(cluster.client.set('k', 1, { node: 'n2' }));
   await cluster.settle();
   const unsent = watch(cluster.client.set('k', 2, { node: 'n2' }));
@@ -72,7 +72,7 @@ test('a pinned call and watch fail when their node is removed, even if a new nod
 
 test('error.settle() asks another node for the outcome of a write pinned to a removed node', async (t) => {
   await using cluster = await ready();
-  reactions(cluster, 'lose-answer');
+  reactions(cluster, 'lose-response');
   const call = watch(cluster.client.set('k', 1, { node: 'n2' }));
   await cluster.settle();
   cluster.remove('n2');

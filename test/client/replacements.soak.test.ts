@@ -42,10 +42,10 @@ async function replaceUnderWork(
   t.teardown(() => thread.terminate());
   await once(thread, 'message');
   const ask = async (value: number): Promise<unknown> => {
-    const answer = once(thread, 'message');
+    const response = once(thread, 'message');
     Atomics.store(word, 0, value);
     Atomics.notify(word, 0);
-    return (await answer)[0];
+    return (await response)[0];
   };
   const writeMuch = async (): Promise<void> => {
     for (const _ of range(4)) await client.set('other', new Uint8Array(2 ** 14));

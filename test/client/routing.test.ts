@@ -28,14 +28,14 @@ test('the client backs off if two nodes each name the other as the leader', asyn
 
   const rounds = cluster.requests.length;
   t.true(rounds > 5 && rounds < 40, `${rounds} attempts in a second`);
-  cluster.reaction = () => 'answer';
+  cluster.reaction = () => 'respond';
   await cluster.advance(200);
   t.is(call.summary, 'done');
 });
 
 test('a client that cannot reach the leader waits only once, and then sends directly to other nodes', async (t) => {
   await using cluster = await ready();
-  cluster.reaction = ({ node }) => (node === 'n1' ? 'lose' : 'answer');
+  cluster.reaction = ({ node }) => (node === 'n1' ? 'lose' : 'respond');
 
   const first = watch(cluster.client.set('k', 1));
   await cluster.advance(495);
@@ -49,7 +49,7 @@ test('a client that cannot reach the leader waits only once, and then sends dire
 
 test('an unresponsive leader is retried with only one request at a time, and is used normally once it responds again', async (t) => {
   await using cluster = await ready();
-  cluster.reaction = ({ node }) => (node === 'n1' ? 'lose' : 'answer');
+  cluster.reaction = ({ node }) => (node === 'n1' ? 'lose' : 'respond');
   void cluster.client.set('k', 1);
   await cluster.advance(1_600);
   cluster.requests.length = 0;
@@ -62,7 +62,7 @@ test('an unresponsive leader is retried with only one request at a time, and is 
   await cluster.advance(510);
   t.is(probe.summary, 'done');
   await cluster.advance(1_000);
-  cluster.reaction = () => 'answer';
+  cluster.reaction = () => 'respond';
   void cluster.client.set('again', 1);
   await cluster.settle();
   void cluster.client.set('again', 2);
@@ -92,7 +92,7 @@ test('the client ignores a higher term that names no leader, and a leader hint f
 test('a pinned write is retried only on its own node, until it times out', async (t) => {
   await using cluster = await ready();
   cluster.reaction = (request) =>
-    isRegistration(request) ? 'answer' : { refuse: 'not-leader', leader: 'n1' };
+    isRegistration(request) ? 'respond' : { refuse: 'not-leader', leader: 'n1' };
 
   const call = watch(cluster.client.set('k', 1, { node: 'n2', timeoutMs: 400 }));
   await cluster.advance(410);
@@ -105,7 +105,7 @@ test('a pinned write is retried only on its own node, until it times out', async
 test('a pinned write fails immediately if its node is down or dies during the write', async (t) => {
   await using cluster = await ready();
   cluster.node('n3').die();
-  reactions(cluster, 'lose-answer');
+  reactions(cluster, 'lose-response');
 
   const down = watch(cluster.client.set('k', 1, { node: 'n3' }));
   const dies = watch(cluster.client.set('k', 1, { node: 'n2' }));
@@ -172,7 +172,7 @@ test('unresponsive nodes are retried if the only node that responds knows no lea
   const call = watch(cluster.client.set('k', 1));
   await cluster.advance(1_500);
 
-  cluster.reaction = ({ node }) => (node === 'n1' ? refusal : 'answer');
+  cluster.reaction = ({ node }) => (node === 'n1' ? refusal : 'respond');
   await cluster.advance(2_000);
 
   t.is(call.summary, 'done');

@@ -29,7 +29,7 @@ export const usualOptions: ScenarioOptions = {
   requestTimeoutMs: 60_000,
   controlBytes: 2 ** 16,
   bulkBytes: 4 * mebi,
-  answerBytes: 4 * mebi,
+  responseBytes: 4 * mebi,
   latencyMs: { minMs: 0.02, maxMs: 0.1 },
 };
 

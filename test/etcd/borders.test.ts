@@ -69,7 +69,7 @@ test.serial(
 test.serial('a lease is renewed three times per TTL, even if each renewal is slow', async (t) => {
   const { etcd, client, store } = await twoStores();
   await etcd.until(store.lease({ ttlMs: 3_000 }));
-  client.hazards.add((way) => (way === 'reply' ? 400 : 0));
+  client.hazards.add((way) => (way === 'response' ? 400 : 0));
   let renewals = 0;
   etcd.before = (method) => {
     if (method === 'leaseKeepAlive') renewals += 1;
@@ -154,7 +154,7 @@ test.serial(
     const store = await etcd.until(
       client.open({ username: 'u', password: 'p', exactlyOnce: true }),
     );
-    client.hazards.add((way) => (way === 'reply' && attempts === 1 ? Infinity : 0));
+    client.hazards.add((way) => (way === 'response' && attempts === 1 ? Infinity : 0));
 
     const error = await t.throwsAsync(etcd.until(store.set('a', 1, { node: 'a1:2379' })));
 

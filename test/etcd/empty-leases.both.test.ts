@@ -251,7 +251,7 @@ test.serial(
     const scansWith = async (emptyLeasesMax: number): Promise<number> => {
       const etcd = new NotedEtcd();
       const client = etcd.client({}, { emptyLeasesMax });
-      client.hazards.add((way, method) => (way === 'reply' && method === 'range' ? 300 : 0));
+      client.hazards.add((way, method) => (way === 'response' && method === 'range' ? 300 : 0));
       let scans = 0;
       etcd.intercept = (method, { limit }) => {
         if (method === 'range' && limit > 0) scans += 1;
@@ -287,7 +287,7 @@ test.serial(
     const etcd = new NotedEtcd(listsNoKeys);
     const client = etcd.client();
     const store = client.store();
-    client.hazards.add((way, method) => (way === 'reply' && method === 'range' ? 300 : 0));
+    client.hazards.add((way, method) => (way === 'response' && method === 'range' ? 300 : 0));
     await etcd.set(store, 'a', monthMs);
     etcd.delete('a');
     await etcd.pass(2_100);
@@ -358,7 +358,7 @@ test.serial(
   async (t) => {
     const etcd = new NotedEtcd();
     const client = etcd.client();
-    client.hazards.add((way, method) => (way === 'reply' && method === 'range' ? 300 : 0));
+    client.hazards.add((way, method) => (way === 'response' && method === 'range' ? 300 : 0));
     const store = client.store();
     await run(etcd, 5, hotKey, [store]);
 

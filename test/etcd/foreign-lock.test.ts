@@ -15,9 +15,9 @@ withEtcd('a balsa lock and a native etcd lock with the same name exclude each ot
   const happened: string[] = [];
 
   const first = await store.lock('door');
-  const foreign = ask(members, 'lock/lock', { name: base64('app/door') }).then((answer) => {
+  const foreign = ask(members, 'lock/lock', { name: base64('app/door') }).then((response) => {
     happened.push('they have it');
-    return answer;
+    return response;
   });
   await waitersAre(store, 'door', 1);
   happened.push('we release it');

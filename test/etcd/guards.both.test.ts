@@ -65,13 +65,13 @@ for (const exactlyOnce of [false, true]) {
       for (const [name, [write, hasTtl]] of Object.entries(writes)) {
         for (const options of [{}, { once: name }]) {
           const { revision } = await store.set('a', large, long);
-          const [{ length }, bytes] = [relay.methods, relay.answerBytes];
+          const [{ length }, bytes] = [relay.methods, relay.responseBytes];
 
           const result = await write(store, options);
 
           const methods = relay.methods.slice(length).filter((one) => !one.startsWith('Lease'));
           t.deepEqual([result.succeeded ?? result, methods], [true, ['Txn']], name);
-          t.true(relay.answerBytes - bytes < large.length);
+          t.true(relay.responseBytes - bytes < large.length);
           const entry = await store.entry('a');
           t.deepEqual([entry.value, entry.revision], [large, revision + 1], name);
           t.is(entry.leaseId !== undefined, hasTtl, name);

@@ -183,7 +183,7 @@ test.serial('settle() does not mistake a fence whose response is lost for the wr
   network.isSlow = false;
   const endMs = etcd.clock.nowMs() + 7_000;
   const isLost = (method) => method === 'txn' && etcd.clock.nowMs() < endMs;
-  client.hazards.add((way, method) => (way === 'reply' && isLost(method) ? Infinity : 0));
+  client.hazards.add((way, method) => (way === 'response' && isLost(method) ? Infinity : 0));
   const error = await etcd.until(failing);
   await etcd.pass(7_000);
 

@@ -64,7 +64,7 @@ for (const retry of [false, true]) {
       async (t, etcd) => {
         const { client, store, leaseId } = await etcd.withEmptyLease({ retry });
         client.hazards.add((way, method) =>
-          way === 'reply' && method === 'leaseRevoke' ? Infinity : 0,
+          way === 'response' && method === 'leaseRevoke' ? Infinity : 0,
         );
         await etcd.untilGone(leaseId);
 
@@ -97,7 +97,7 @@ onEtcd('close() does not revoke a lease that the cleanup is revoking', async (t,
   const client = etcd.client();
   const store = client.store({ exactlyOnce: false });
   await store.set('key', 1, { ...etcd.untilMidnight, ifPresent: true });
-  client.hazards.add((way, method) => (way === 'reply' && method === 'leaseRevoke' ? 900 : 0));
+  client.hazards.add((way, method) => (way === 'response' && method === 'leaseRevoke' ? 900 : 0));
   await etcd.untilGone([...etcd.leases.all.keys()][0]);
 
   await store.close();
@@ -121,7 +121,7 @@ onEtcd('a store neither uses nor revokes a lease whose grant got no response', a
   const client = etcd.client({ leaseIds: 1 });
   const delaysMs = [Infinity];
   client.hazards.add((way, method) =>
-    way === 'reply' && method === 'leaseGrant' ? (delaysMs.pop() ?? 0) : 0,
+    way === 'response' && method === 'leaseGrant' ? (delaysMs.pop() ?? 0) : 0,
   );
   const store = client.store({ exactlyOnce: false });
   const writing = store.set('key', 1, etcd.untilMidnight);

@@ -158,7 +158,7 @@ soakWithEtcd(
       tokens.toSorted((a, b) => a - b),
     );
     t.true(relay.methods.length < 12 * count, `${relay.methods.length} requests`);
-    t.true(relay.answerBytes < 3_000 * count, `${relay.answerBytes} bytes`);
+    t.true(relay.responseBytes < 3_000 * count, `${relay.responseBytes} bytes`);
   },
 );
 
@@ -176,7 +176,7 @@ soakWithEtcd(
     await first.release();
     await Promise.all([...holders, last]);
 
-    t.true(relay.answerBytes < 10_000, `${relay.answerBytes} bytes`);
+    t.true(relay.responseBytes < 10_000, `${relay.responseBytes} bytes`);
   },
 );
 

@@ -52,7 +52,7 @@ export function urlOf({ addresses }: { readonly addresses: readonly string[] }):
 }
 
 /** The fields of a JSON gateway response that tests use. Numbers arrive as strings. */
-interface GatewayAnswer {
+interface GatewayResponse {
   readonly header: { readonly revision: string; readonly member_id: string };
   readonly token: string;
   readonly key: string;
@@ -67,7 +67,7 @@ export async function ask(
   path: string,
   question: object,
   token?: string,
-): Promise<GatewayAnswer> {
+): Promise<GatewayResponse> {
   const response = await fetch(`http://${address}/v3/${path}`, {
     method: 'POST',
     headers: token === undefined ? {} : { authorization: token },

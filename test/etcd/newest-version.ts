@@ -10,19 +10,19 @@ import { type Exchange, Relay } from './relay.ts';
  * Removes the leases from responses to `keys_only` reads. etcd 3.7 still includes them when it
  * sorts by value, but does not guarantee that, so this proxy is stricter.
  */
-export function answerAsNewest(exchange: Exchange): unknown {
+export function respondAsNewest(exchange: Exchange): unknown {
   if (exchange.method === 'Status') return exchange.rewrite(withVersion('3.7.1'));
   if (exchange.method === 'Range') return exchange.rewrite(withoutLeases);
   return exchange.pass();
 }
 
-export function withVersion(version: string): (answer: Buffer) => Buffer {
-  return (answer) => encode('StatusResponse', { ...decode('StatusResponse', answer), version });
+export function withVersion(version: string): (response: Buffer) => Buffer {
+  return (response) => encode('StatusResponse', { ...decode('StatusResponse', response), version });
 }
 
-function withoutLeases(answer: Buffer, request: Buffer): Buffer {
-  if (!decode('RangeRequest', request).keysOnly) return answer;
-  const range = decode('RangeResponse', answer);
+function withoutLeases(response: Buffer, request: Buffer): Buffer {
+  if (!decode('RangeRequest', request).keysOnly) return response;
+  const range = decode('RangeResponse', response);
   return encode('RangeResponse', { ...range, kvs: range.kvs.map(({ lease: _, ...kv }) => kv) });
 }
 
@@ -37,7 +37,7 @@ export function newestOfFile(etcd: () => Promise<EtcdMembers>): () => Promise<Re
       { teardown: (end) => ends.push(end) },
       (await etcd()).addresses,
     );
-    return Object.assign(relay, { handler: answerAsNewest });
+    return Object.assign(relay, { handler: respondAsNewest });
   };
   let starting: Promise<Relay> | undefined;
   return () => {

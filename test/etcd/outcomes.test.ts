@@ -33,9 +33,9 @@ async function stage(t: ExecutionContext, options: EtcdOptions = {}) {
 }
 
 /** Lets etcd apply the request, and then replaces the response. */
-const after = (answer: (exchange: Exchange) => void) => async (exchange: Exchange) => {
+const after = (respond: (exchange: Exchange) => void) => async (exchange: Exchange) => {
   await exchange.apply();
-  answer(exchange);
+  respond(exchange);
 };
 const refuse = (exchange: Exchange): void => exchange.fail(3, 'refused by a filter');
 const drop = (exchange: Exchange): void => exchange.fail(14, 'upstream reset');
@@ -55,7 +55,7 @@ const forgeries: readonly ((exchange: Exchange) => void)[] = [
     'TLS error: certificate has expired',
     'grpc: received message larger than max (5000000 vs. 4194304)',
   ].map((text) => (one: Exchange) => one.fail(14, text)),
-  (one) => one.answer(Buffer.alloc(0)),
+  (one) => one.respondWith(Buffer.alloc(0)),
 ];
 
 withEtcd(

@@ -61,7 +61,7 @@ async function learner(t: ExecutionContext, hidesStatus: boolean): Promise<Relay
   relay.handler = (one) => {
     if (one.method !== 'Status') one.fail(14, 'etcdserver: rpc not supported for learner');
     else if (hidesStatus) one.fail(7, 'etcdserver: permission denied');
-    else one.answer(encode('StatusResponse', { ...follower, isLearner: true }));
+    else one.respondWith(encode('StatusResponse', { ...follower, isLearner: true }));
   };
   return relay;
 }
@@ -77,7 +77,7 @@ for (const hidesStatus of [false, true]) {
       const first = await learner(t, hidesStatus);
       const second = await Relay.before(t, (await etcd()).addresses);
       const status = encode('StatusResponse', { ...follower, header: { memberId: '2' } });
-      second.handler = (one) => (one.method === 'Status' ? one.answer(status) : one.pass());
+      second.handler = (one) => (one.method === 'Status' ? one.respondWith(status) : one.pass());
 
       await using store = await openStore(`${first.url},${second.address}`);
       await store.set('a', 1);

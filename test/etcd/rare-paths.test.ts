@@ -78,10 +78,10 @@ test.serial(
     const store = await etcd.until(client.open({ exactlyOnce: true }));
     const expire = () => store.expire('a', 60_000, { once: 'k' });
     // The first transaction finds that the key is missing. The second one records that.
-    let replies = 0;
+    let responses = 0;
     client.hazards.add((way, method) => {
-      if (way === 'reply' && method === 'txn') replies += 1;
-      return replies > 1 ? Infinity : 0;
+      if (way === 'response' && method === 'txn') responses += 1;
+      return responses > 1 ? Infinity : 0;
     });
 
     const error = await t.throwsAsync(etcd.until(expire()));
@@ -114,11 +114,11 @@ test.serial(
     const client = etcd.client();
     const store = await etcd.until(client.open());
     const endMs = etcd.clock.nowMs() + 30_000;
-    let replies = 0;
+    let responses = 0;
     // After the outage, the first reply confirms the watch, and the second one is lost.
     client.hazards.add((way, method) => {
-      if (way !== 'reply' || method !== 'watch') return 0;
-      return etcd.clock.nowMs() < endMs || ++replies === 2 ? Infinity : 0;
+      if (way !== 'response' || method !== 'watch') return 0;
+      return etcd.clock.nowMs() < endMs || ++responses === 2 ? Infinity : 0;
     });
     await using watch = store.watch('a', { since: etcd.keys.revision });
     const changed = watch.next();
@@ -127,7 +127,7 @@ test.serial(
     await etcd.until(store.set('a', 1));
     await etcd.until(changed);
 
-    t.true(replies > 2 && etcd.clock.nowMs() < endMs + 15_000);
+    t.true(responses > 2 && etcd.clock.nowMs() < endMs + 15_000);
     await etcd.until(store.close());
   },
 );

@@ -35,7 +35,7 @@ export class Exchange {
   readonly method: string;
   readonly headers: IncomingHttpHeaders;
   /** The total size of the responses that were forwarded. */
-  answerBytes = 0;
+  responseBytes = 0;
   /** Called with the text of each error that `pass` forwards. */
   refused: (text: string) => void = ignore;
   readonly #stream: ServerHttp2Stream;
@@ -67,7 +67,7 @@ export class Exchange {
       stream.respond(headers, { endStream, waitForTrailers: !endStream });
       if (!endStream) upstream.pipe(stream);
       upstream.on('data', ({ length }: Buffer) => {
-        this.answerBytes += length;
+        this.responseBytes += length;
       });
     });
     stream.on('wantTrailers', () => stream.sendTrailers(trailers));
@@ -112,7 +112,7 @@ export class Exchange {
   }
 
   /** Rewrites the response of a unary call. `change` receives both the response and the request. */
-  async rewrite(change: (answer: Buffer, request: Buffer) => Buffer): Promise<void> {
+  async rewrite(change: (response: Buffer, request: Buffer) => Buffer): Promise<void> {
     const request = await this.#read();
     const upstream = this.#etcd.request(this.headers).on('error', ignore).end(request);
     const parts: Buffer[] = [];
@@ -124,9 +124,9 @@ export class Exchange {
     upstream.on('data', (part: Buffer) => parts.push(part));
     await new Promise((resolve) => upstream.on('close', resolve));
     if (status['grpc-status'] !== '0') return this.respond({ 'grpc-status': 14, ...status });
-    const answer = change(Buffer.concat(parts).subarray(5), request.subarray(5));
-    this.answerBytes += answer.length;
-    if (!this.#stream.closed) this.answer(answer);
+    const response = change(Buffer.concat(parts).subarray(5), request.subarray(5));
+    this.responseBytes += response.length;
+    if (!this.#stream.closed) this.respondWith(response);
   }
 
   /** Lets etcd apply the request, without responding to the client. */
@@ -142,7 +142,7 @@ export class Exchange {
     if (!this.#stream.closed) this.#stream.respond(headers, { endStream: true });
   }
 
-  answer(message: Buffer): void {
+  respondWith(message: Buffer): void {
     const head = Buffer.alloc(5);
     head.writeUInt32BE(message.length, 1);
     this.#stream.respond(grpcHeaders, { waitForTrailers: true });
@@ -191,8 +191,8 @@ export class Relay {
   }
 
   /** The total size of all responses so far. */
-  get answerBytes(): number {
-    return this.#exchanges.reduce((sum, { answerBytes }) => sum + answerBytes, 0);
+  get responseBytes(): number {
+    return this.#exchanges.reduce((sum, { responseBytes }) => sum + responseBytes, 0);
   }
 
   /** Handles the next request of a method. Resolves to the result of the handler. */

@@ -7,7 +7,7 @@ async function open(putMs: number) {
   const etcd = new DrivenEtcd();
   const client = etcd.client({}, { requestsMax: 2 });
   const store = await etcd.until(client.open());
-  client.hazards.add((way, method) => (way === 'reply' && method === 'txn' ? putMs : 0));
+  client.hazards.add((way, method) => (way === 'response' && method === 'txn' ? putMs : 0));
   const startMs = etcd.clock.nowMs();
   /** Writes a key, and resolves to the time at which the write finished, or to its error. */
   const set = (key: unknown, options?) =>

@@ -132,11 +132,11 @@ class Side {
   async call(method: MethodName, request: object) {
     try {
       const calling = this.#member.call(method, this.#withIds(request), { timeoutMs: 60_000 });
-      const answer = await this.#until(calling);
-      if (method === 'leaseGrant') this.ids.push(answer.id);
-      const revision = answer.header.revision;
-      if (method === 'leaseTimeToLive') return { has: [answer.ttl > 0, answer.key.length > 0] };
-      return { revision, ...this.#plain(withoutTies(request, answer)) };
+      const response = await this.#until(calling);
+      if (method === 'leaseGrant') this.ids.push(response.id);
+      const revision = response.header.revision;
+      if (method === 'leaseTimeToLive') return { has: [response.ttl > 0, response.key.length > 0] };
+      return { revision, ...this.#plain(withoutTies(request, response)) };
     } catch (failure) {
       if (failure.details === undefined) throw failure;
       return { code: failure.code, refusal: failure.details };

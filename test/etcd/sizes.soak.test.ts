@@ -61,7 +61,7 @@ async function measured(t, prefix: string) {
   relay.handler = (one) => exchanges.push(one) && one.pass();
   const store = await openEtcdStore(relay.url, { ...patient, prefix, codec: 'bytes' });
   t.teardown(() => store.close());
-  const longestMib = () => Math.max(...exchanges.map((one) => one.answerBytes)) / 2 ** 20;
+  const longestMib = () => Math.max(...exchanges.map((one) => one.responseBytes)) / 2 ** 20;
   return { store, longestMib };
 }
 

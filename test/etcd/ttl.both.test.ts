@@ -168,8 +168,8 @@ soakWithEtcd(
 /** Omits the keys of a lease, as etcd 3.4 and 3.5 do while a put is in progress. */
 function listingNoKeys(one: Exchange): unknown {
   if (one.method !== 'LeaseTimeToLive') return one.pass();
-  return one.rewrite((answer) => {
-    const { key: _, ...rest } = decode('LeaseTimeToLiveResponse', answer);
+  return one.rewrite((response) => {
+    const { key: _, ...rest } = decode('LeaseTimeToLiveResponse', response);
     return encode('LeaseTimeToLiveResponse', rest);
   });
 }

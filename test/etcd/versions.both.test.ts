@@ -7,7 +7,7 @@ import { decode, encode } from '../../src/etcd/protobuf/wire.ts';
 import { openEtcdStore } from '../../src/etcd/store.ts';
 import { all, codeOf } from '../api/suite/stage.ts';
 import { etcdOfFile, quickEtcd, soakWithEtcd, urlOf, waitersAre, withEtcd } from './members.ts';
-import { answerAsNewest, withVersion } from './newest-version.ts';
+import { respondAsNewest, withVersion } from './newest-version.ts';
 import { Relay } from './relay.ts';
 
 const etcd = etcdOfFile(quickEtcd);
@@ -28,7 +28,7 @@ for (const separateLocks of [false, true]) {
   register(
     `on etcd 3.7, a lock has one holder at a time (separateLocks: ${separateLocks})`,
     async (t) => {
-      const { open } = await behind(t, answerAsNewest);
+      const { open } = await behind(t, respondAsNewest);
       const [one, other] = [await open({ separateLocks }), await open({ separateLocks })];
       const first = await one.lock('report');
       const happened: string[] = [];
@@ -56,16 +56,16 @@ for (const separateLocks of [false, true]) {
 withEtcd(
   'on etcd 3.7, lock keys are distinguished from data keys while reading few values',
   async (t) => {
-    const { relay, open } = await behind(t, answerAsNewest);
+    const { relay, open } = await behind(t, respondAsNewest);
     const store = await open({ codec: 'bytes' });
     const data = Array.from({ length: 30 }, (_, at) => `job/${at + 10}`);
     await store.setMany(data.map((key, at) => [key, new Uint8Array(at < 3 ? 0 : 10_000)]));
     await store.set('job/ff', new Uint8Array(0), { ttlMs: 600_000 });
     const lock = await store.lock('job');
-    const bytesBefore = relay.answerBytes;
+    const bytesBefore = relay.responseBytes;
 
     t.deepEqual(await all(store.keys()), [...data, 'job/ff']);
-    t.true(relay.answerBytes - bytesBefore < 50_000);
+    t.true(relay.responseBytes - bytesBefore < 50_000);
     t.deepEqual(await all(store.keys({}, { reverse: true })), [...data, 'job/ff'].reverse());
     t.is(await store.count(), 31);
     t.is(Math.round((await store.ttl('job/ff')) / 60_000), 10);
@@ -85,8 +85,8 @@ for (const [what, [kvsOf, code]] of Object.entries(blindness)) {
   withEtcd(
     `lock() fails instead of granting a held lock if the server's responses have no ${what}`,
     async (t) => {
-      const change = (answer, request) => {
-        const range = decode('RangeResponse', answer);
+      const change = (response, request) => {
+        const range = decode('RangeResponse', response);
         return encode('RangeResponse', {
           ...range,
           kvs: kvsOf(range, decode('RangeRequest', request)),

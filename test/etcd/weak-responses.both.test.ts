@@ -187,7 +187,7 @@ soak(
   async (t) => {
     const { etcd, client, store } = await twoStores();
     const hazard = (way: string, method: string) =>
-      method === 'leaseRevoke' || (way === 'reply' && method === 'txn') ? Infinity : 0;
+      method === 'leaseRevoke' || (way === 'response' && method === 'txn') ? Infinity : 0;
     client.hazards.add(hazard);
 
     const code = await etcd.until(

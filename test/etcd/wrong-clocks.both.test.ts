@@ -186,8 +186,8 @@ onEtcd("once a store has read etcd's clock, an expired key hardly delays it", as
   t.true(delaysMs[0] <= 1_050 && delaysMs.at(-1) <= 10, `${delaysMs}`);
 });
 
-function loseRevokeReplies({ client: { hazards } }): () => void {
-  const hazard = (way, method) => (way === 'reply' && method === 'leaseRevoke' ? Infinity : 0);
+function loseRevokeResponses({ client: { hazards } }): () => void {
+  const hazard = (way, method) => (way === 'response' && method === 'leaseRevoke' ? Infinity : 0);
   hazards.add(hazard);
   return () => hazards.delete(hazard);
 }
@@ -229,7 +229,7 @@ async function keysLostWith(seed: number): Promise<string[]> {
     while (clock.nowMs() < endMs) {
       const forMs = prng.pick([300, 4_000, 8_000]);
       const victim = { etcd, prng, client: prng.pick(clients), pause: () => () => {}, forMs };
-      const fault = prng.pick([loseRevokeReplies, prng.pick(Object.values(faults))]);
+      const fault = prng.pick([loseRevokeResponses, prng.pick(Object.values(faults))]);
       const heal = fault(victim);
       await sleep(clock, forMs);
       heal?.();

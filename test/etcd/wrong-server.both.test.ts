@@ -64,8 +64,11 @@ async function fakeEtcd(
     responseSerialize: asIs,
     responseDeserialize: asIs,
   };
-  const answer = encode('StatusResponse', { version, leader: '1', header: { memberId: '1' } });
-  server.addService({ status }, { status: (_: unknown, reply: Reply) => reply(null, answer) });
+  const response = encode('StatusResponse', { version, leader: '1', header: { memberId: '1' } });
+  server.addService(
+    { status },
+    { status: (_: unknown, respond: Respond) => respond(null, response) },
+  );
   t.teardown(() => server.forceShutdown());
   return await new Promise((resolve, reject) => {
     server.bindAsync('127.0.0.1:0', credentials, (error, port) => {
@@ -75,7 +78,7 @@ async function fakeEtcd(
   });
 }
 
-type Reply = (error: null, answer: Buffer) => void;
+type Respond = (error: null, response: Buffer) => void;
 
 soak('if the connection is refused, the RAFT_TIMEOUT error names the address', async (t) => {
   const told = await refusal(t, `etcd://${await refusingAddress(t)}`, soon);

@@ -216,7 +216,7 @@ async function awaitProgress({ clients, history }: Run, program: Program): Promi
       ? hangMs
       : Math.max(progressMsMax, looksMax * (nowMs() - lookMs));
     const stalls = [
-      ...pending.map((made) => `no answer to ${lineOf(made)}${program.placeOf?.(made) ?? ''}`),
+      ...pending.map((made) => `no response to ${lineOf(made)}${program.placeOf?.(made) ?? ''}`),
       ...looked,
     ];
     if (stalls.length === 0) return;
@@ -247,7 +247,7 @@ async function awaitProgress({ clients, history }: Run, program: Program): Promi
 
 async function within(ms: number, stalls: Promise<string[]>): Promise<string[]> {
   const timer = new AbortController();
-  const late = sleep(ms, ['no answer to the observer'], timer).catch(() => []);
+  const late = sleep(ms, ['no response to the observer'], timer).catch(() => []);
   return await Promise.race([stalls, late]).finally(() => timer.abort());
 }
 

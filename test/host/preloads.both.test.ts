@@ -14,8 +14,8 @@ import { emptyProject } from '../package/project.ts';
 import { soak, test } from '../support/soak.ts';
 import { type Launch, runProgram } from './program.ts';
 
-const machineOf = (answer: string): string => `export const createStateMachine = () => ({
-  apply: () => ${answer}, query: () => 0, snapshot: () => new Uint8Array(1), restore() {} });`;
+const machineOf = (response: string): string => `export const createStateMachine = () => ({
+  apply: () => ${response}, query: () => 0, snapshot: () => new Uint8Array(1), restore() {} });`;
 const index = JSON.stringify(new URL('../../src/index.js', import.meta.url));
 
 const files = {

@@ -23,7 +23,8 @@ async function isLostWriteRepeated(): Promise<boolean> {
   const etcd = new DrivenEtcd();
   const client = etcd.client();
   const store = await etcd.until(client.open({ exactlyOnce: false }));
-  const lose = (direction) => (direction === 'reply' && client.hazards.delete(lose) ? Infinity : 0);
+  const lose = (direction) =>
+    direction === 'response' && client.hazards.delete(lose) ? Infinity : 0;
   client.hazards.add(lose);
   await etcd.until(store.set('a', 1).catch(() => undefined));
   const { version } = await etcd.until(store.entry('a'));

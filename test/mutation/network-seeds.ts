@@ -14,7 +14,7 @@ const defaults = {
   ...base.options,
   ...{ heartbeatTicks: 5, electionTicksMin: 15, electionTicksMax: 30, preVote: true },
   ...{ entryBytesMax: mebibyte, logBytesMax: 64 * mebibyte, checkpointBytes: 16 * mebibyte },
-  ...{ bulkBytes: 4 * mebibyte, answerBytes: mebibyte, serialWindowMax: 65_536 },
+  ...{ bulkBytes: 4 * mebibyte, responseBytes: mebibyte, serialWindowMax: 65_536 },
   storeBytesMax: 16 * mebibyte,
   requestTimeoutMs: 600_000,
   latencyMs: { minMs: 0.05, maxMs: 0.1 },

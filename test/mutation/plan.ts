@@ -26,7 +26,7 @@ export const base: Omit<Scenario, 'faults' | 'operations'> = {
     requestTimeoutMs: 400,
     controlBytes: 2 ** 16,
     bulkBytes: 2 ** 16,
-    answerBytes: 2 ** 16,
+    responseBytes: 2 ** 16,
     latencyMs: { minMs: 0.5, maxMs: 1 },
   },
   safetyMs: 2_000,

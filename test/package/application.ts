@@ -147,9 +147,9 @@ export async function serve(
     dataDir,
     async text(path) {
       const signal = AbortSignal.timeout(hangMs);
-      const answer = await fetch(`http://127.0.0.1:${port}${path}`, { signal });
-      const text = await answer.text();
-      if (!answer.ok) throw new Error(`${path} has the status ${answer.status}: ${printed}`);
+      const response = await fetch(`http://127.0.0.1:${port}${path}`, { signal });
+      const text = await response.text();
+      if (!response.ok) throw new Error(`${path} has the status ${response.status}: ${printed}`);
       return text;
     },
   };

@@ -43,7 +43,7 @@ export interface Batch extends Partial<BatchStamp> {
   readonly timeMs?: number;
 }
 
-export interface Answer {
+export interface CommandResult {
   readonly outcome: string;
   readonly index: number;
   /** The store's revision after the command. */
@@ -116,7 +116,7 @@ export function stampOf(stamp: Partial<BatchStamp> = {}): BatchStamp {
 }
 
 /** Applies one entry with term 1, and returns the responses to all its commands. */
-export function apply(machine: StateMachine, index: number, ...batches: Batch[]): Answer[] {
+export function apply(machine: StateMachine, index: number, ...batches: Batch[]): CommandResult[] {
   return applyEach(machine, { index, term: 1 }, ...batches).flat();
 }
 
@@ -125,28 +125,28 @@ export function applyEach(
   machine: StateMachine,
   at: EntryPosition,
   ...batches: Batch[]
-): Answer[][] {
-  const answers: Answer[][] = [];
-  machine.apply(payloadOf(batches), at, (answer) => {
-    const bytes = Buffer.from(answer);
-    const { commands = [] } = batches[answers.length] ?? {};
-    answers.push(readAnswer({ bytes, start: 0, end: bytes.length }, commands));
+): CommandResult[][] {
+  const responses: CommandResult[][] = [];
+  machine.apply(payloadOf(batches), at, (response) => {
+    const bytes = Buffer.from(response);
+    const { commands = [] } = batches[responses.length] ?? {};
+    responses.push(readResponse({ bytes, start: 0, end: bytes.length }, commands));
   });
-  return answers;
+  return responses;
 }
 
 /** Runs read commands on a state machine that has applied the entry at `index`. */
-export function ask(machine: StateMachine, index: number, ...commands: Command[]): Answer[] {
-  const answer = machine.query(payloadOf([{ commands }]), index);
-  return answer === undefined ? [] : readAnswer(answer, commands);
+export function ask(machine: StateMachine, index: number, ...commands: Command[]): CommandResult[] {
+  const response = machine.query(payloadOf([{ commands }]), index);
+  return response === undefined ? [] : readResponse(response, commands);
 }
 
-function readAnswer(answer: ByteRange, commands: readonly Command[]): Answer[] {
+function readResponse(response: ByteRange, commands: readonly Command[]): CommandResult[] {
   const reader = new ResponseReader();
-  reader.reset(answer);
+  reader.reset(response);
   const { index, count } = reader;
   const isRead = commands.every(({ kind }) => reads.has(kind));
-  const answers: Answer[] = [];
+  const responses: CommandResult[] = [];
   let { revision } = reader;
   while (reader.next()) {
     const { bytes, hasValue, valueStart, valueEnd } = reader;
@@ -154,11 +154,11 @@ function readAnswer(answer: ByteRange, commands: readonly Command[]): Answer[] {
     if (outcome === 'ok' && !isRead) revision += 1;
     const known = { outcome, index, revision };
     // The response to a claim contains the responses to another batch.
-    const { kind } = commands[count === commands.length ? answers.length : 0] ?? {};
+    const { kind } = commands[count === commands.length ? responses.length : 0] ?? {};
     const own = Buffer.from(bytes.subarray(valueStart, valueEnd));
-    answers.push(hasValue ? { ...known, result: resultOf(kind, outcome, own) } : known);
+    responses.push(hasValue ? { ...known, result: resultOf(kind, outcome, own) } : known);
   }
-  return answers;
+  return responses;
 }
 
 const reads: ReadonlySet<string> = new Set(['get', 'query', 'page']);

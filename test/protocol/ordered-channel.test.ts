@@ -17,7 +17,7 @@ function end() {
     frames,
     messages,
     post(text: string): void {
-      channel.post(Buffer.from(text), { wantsAnswer: false });
+      channel.post(Buffer.from(text), { wantsResponse: false });
       channel.flush();
     },
     receive(arrived: readonly Buffer[]): void {
@@ -38,8 +38,8 @@ test('a busy channel recovers when both a frame and the request to retransmit it
     node.post(text);
     const frames = node.frames.splice(0);
     if (at > 0) client.receive(frames);
-    const answers = client.frames.splice(0);
-    if (at > 1) node.receive(answers);
+    const responses = client.frames.splice(0);
+    if (at > 1) node.receive(responses);
   }
 
   t.deepEqual(client.messages, texts);

@@ -30,9 +30,9 @@ function write(
   return writer.finish(index, revision);
 }
 
-function read(answer: ByteRange): Given[] {
+function read(response: ByteRange): Given[] {
   const reader = new ResponseReader();
-  reader.reset(answer);
+  reader.reset(response);
   const found: Given[] = [];
   while (reader.next()) {
     const { outcome: code, bytes, hasValue, valueStart, valueEnd } = reader;
@@ -53,14 +53,14 @@ test('arbitrary outcomes are decoded as they were encoded, even when the writer 
   const writer = new ResponseWriter();
   const place = fc.maxSafeNat();
   const property = fc.property(given, place, place, (outcomes, index, revision) => {
-    const answer = write(writer, outcomes, index, revision);
+    const response = write(writer, outcomes, index, revision);
 
     const reader = new ResponseReader();
-    reader.reset(answer);
-    assert.deepStrictEqual(read(answer), outcomes);
+    reader.reset(response);
+    assert.deepStrictEqual(read(response), outcomes);
     assert.equal(reader.count, outcomes.length);
     assert.deepStrictEqual([reader.index, reader.revision], [index, revision]);
-    assert.equal((answer.end - answer.start) % 8, 0);
+    assert.equal((response.end - response.start) % 8, 0);
   });
 
   await t.notThrowsAsync(fc.assert(property, { numRuns: 1_000 }));
@@ -69,13 +69,13 @@ test('arbitrary outcomes are decoded as they were encoded, even when the writer 
 test('the response to a thousand successful sets takes 24 bytes', (t) => {
   const sets = Array.from({ length: 1000 }, () => ({ code: outcome.ok }));
 
-  const answer = write(new ResponseWriter(), sets);
+  const response = write(new ResponseWriter(), sets);
 
   const reader = new ResponseReader();
-  reader.reset(answer);
-  t.is(answer.end - answer.start, 24);
+  reader.reset(response);
+  t.is(response.end - response.start, 24);
   t.true(reader.isPlain);
-  t.is(read(answer).length, 1000);
+  t.is(read(response).length, 1000);
 });
 
 test('number() reads the numbers in an outcome by their position', (t) => {
@@ -111,8 +111,8 @@ test('a response above the maximum length throws RAFT_VALUE_TOO_LARGE, and the w
 });
 
 test('reading a truncated response throws RAFT_BROKEN_INVARIANT, and a corrupted one throws no other error', (t) => {
-  const answer = write(new ResponseWriter(), [{ code: outcome.done, value: 'abc' }]);
-  const bytes = Buffer.from(answer.bytes.subarray(answer.start, answer.end));
+  const response = write(new ResponseWriter(), [{ code: outcome.done, value: 'abc' }]);
+  const bytes = Buffer.from(response.bytes.subarray(response.start, response.end));
 
   for (let at = 0; at < bytes.length; at += 4) {
     const damaged = Buffer.from(bytes);
@@ -127,6 +127,6 @@ test('reading a truncated response throws RAFT_BROKEN_INVARIANT, and a corrupted
 });
 
 test('outcomeName() returns a readable name for known and unknown outcome codes', (t) => {
-  t.is(outcomeName(outcome.answeredLongAgo), 'answered-long-ago');
+  t.is(outcomeName(outcome.respondedLongAgo), 'responded-long-ago');
   t.is(outcomeName(99 as Outcome), 'outcome-99');
 });

@@ -145,10 +145,10 @@ test('a Float16Array survives a round trip, or throws RAFT_VALUE_UNREADABLE if N
 });
 
 test('a getter whose result changes is encoded exactly as one of its results', (t) => {
-  const answers = [1, -0, new Map([[1, 2]]), 'text', '\ud800'];
+  const responses = [1, -0, new Map([[1, 2]]), 'text', '\ud800'];
 
-  for (const first of answers) {
-    for (const later of answers) {
+  for (const first of responses) {
+    for (const later of responses) {
       let count = 0;
       const bytes = valueToBytes({
         get part() {

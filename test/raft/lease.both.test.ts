@@ -10,7 +10,7 @@
  */
 import { seedsOf, trials } from '../support/seeds.ts';
 import { sized, test } from '../support/soak.ts';
-import { appended, heartbeat, heartbeatAnswer, only, requestVote } from './harness/messages.ts';
+import { appended, heartbeat, heartbeatResponse, only, requestVote } from './harness/messages.ts';
 import { TestNetwork } from './harness/network.ts';
 import type { TestNode } from './harness/node.ts';
 import { follower, leader, storedVote } from './harness/roles.ts';
@@ -41,7 +41,7 @@ test('there is no lease until a quorum has responded to a heartbeat', (t) => {
   const sentAt = beat(node);
   t.is(node.raft.leaseReadIndex(), undefined);
 
-  node.step(heartbeatAnswer({ term: 1, sentAt }));
+  node.step(heartbeatResponse({ term: 1, sentAt }));
 
   t.is(node.raft.leaseReadIndex(), 1);
 });
@@ -51,11 +51,11 @@ test('pitfall 31: the lease starts when the heartbeat is sent, not when the resp
   const late = settled();
   const sentAt = beat(early);
   beat(late);
-  early.step(heartbeatAnswer({ term: 1, sentAt }));
+  early.step(heartbeatResponse({ term: 1, sentAt }));
 
   early.tick(8);
   late.tick(8);
-  late.step(heartbeatAnswer({ term: 1, sentAt }));
+  late.step(heartbeatResponse({ term: 1, sentAt }));
   t.is(early.raft.leaseReadIndex(), 1);
   t.is(late.raft.leaseReadIndex(), 1);
   early.tick();
@@ -136,7 +136,7 @@ test('a late report that an earlier leader has stopped does not start an electio
 test('the lease is shortened by leaseDriftTicks', (t) => {
   const node = settled({ leaseDriftTicks: 3 });
   const sentAt = beat(node);
-  node.step(heartbeatAnswer({ term: 1, sentAt }));
+  node.step(heartbeatResponse({ term: 1, sentAt }));
 
   node.tick(5);
   t.is(node.raft.leaseReadIndex(), 1);
@@ -148,14 +148,14 @@ test('the lease is shortened by leaseDriftTicks', (t) => {
 test('the lease runs from the most recent heartbeat that a quorum has acknowledged', (t) => {
   const node = settled({ voters: ['n1', 'n2', 'n3', 'n4', 'n5'] });
   const first = beat(node);
-  node.step(heartbeatAnswer({ term: 1, sentAt: first, from: 'n2' }));
+  node.step(heartbeatResponse({ term: 1, sentAt: first, from: 'n2' }));
   t.is(node.raft.leaseReadIndex(), undefined);
   const second = beat(node);
-  node.step(heartbeatAnswer({ term: 1, sentAt: second, from: 'n2' }));
-  node.step(heartbeatAnswer({ term: 1, sentAt: first, from: 'n3' }));
+  node.step(heartbeatResponse({ term: 1, sentAt: second, from: 'n2' }));
+  node.step(heartbeatResponse({ term: 1, sentAt: first, from: 'n3' }));
   t.is(node.raft.leaseReadIndex(), 1);
 
-  for (const from of ['n4', 'n5']) node.step(heartbeatAnswer({ term: 1, sentAt: -99, from }));
+  for (const from of ['n4', 'n5']) node.step(heartbeatResponse({ term: 1, sentAt: -99, from }));
   node.tick(first + 9 - second);
 
   t.is(node.raft.leaseReadIndex(), undefined);
@@ -164,7 +164,7 @@ test('the lease runs from the most recent heartbeat that a quorum has acknowledg
 test('a leader whose thread was stalled has lost its lease when it resumes', (t) => {
   const node = settled();
   const sentAt = beat(node);
-  node.step(heartbeatAnswer({ term: 1, sentAt }));
+  node.step(heartbeatResponse({ term: 1, sentAt }));
   t.is(node.raft.leaseReadIndex(), 1);
 
   node.tick(1, 50);
@@ -177,7 +177,7 @@ test('a leader has no lease if CheckQuorum is disabled (raft-rs …without_check
   const node = settled({ checkQuorum: false });
   const sentAt = beat(node);
 
-  for (const from of ['n2', 'n3']) node.step(heartbeatAnswer({ term: 1, sentAt, from }));
+  for (const from of ['n2', 'n3']) node.step(heartbeatResponse({ term: 1, sentAt, from }));
 
   t.is(node.raft.leaseReadIndex(), undefined);
 });
@@ -187,23 +187,23 @@ test('a follower has no lease, and neither does a leader that has not yet commit
 
   const node = leader({ checkQuorum: true, terms: [1, 1] });
   const sentAt = beat(node);
-  for (const from of ['n2', 'n3']) node.step(heartbeatAnswer({ term: 2, sentAt, from }));
+  for (const from of ['n2', 'n3']) node.step(heartbeatResponse({ term: 2, sentAt, from }));
 
   t.is(node.raft.leaseReadIndex(), undefined);
 });
 
 test('pitfall 31: there is no lease during a transfer, or after one whose TimeoutNow may still arrive (etcd-io/raft#99)', (t) => {
   const node = settled();
-  const answer = () => {
+  const respond = () => {
     const sentAt = beat(node);
-    for (const from of ['n2', 'n3']) node.step(heartbeatAnswer({ term: 1, sentAt, from }));
+    for (const from of ['n2', 'n3']) node.step(heartbeatResponse({ term: 1, sentAt, from }));
   };
-  answer();
+  respond();
   t.is(node.raft.leaseReadIndex(), 1);
   node.transfer('n2');
   t.is(only(node.sent(), 'timeout-now').length, 1);
   t.is(node.raft.leaseReadIndex(), undefined);
-  for (let i = 0; i < 6; i += 1) answer();
+  for (let i = 0; i < 6; i += 1) respond();
   t.is(node.raft.status().transferee, undefined, 'given up');
 
   t.is(node.raft.leaseReadIndex(), undefined, 'the order is still out there');
@@ -212,14 +212,14 @@ test('pitfall 31: there is no lease during a transfer, or after one whose Timeou
 test('pitfall 31: the lease is restored if a transfer times out before TimeoutNow was sent', (t) => {
   const node = settled();
   node.propose('x');
-  const answer = () => {
+  const respond = () => {
     const sentAt = beat(node);
-    for (const from of ['n2', 'n3']) node.step(heartbeatAnswer({ term: 1, sentAt, from }));
+    for (const from of ['n2', 'n3']) node.step(heartbeatResponse({ term: 1, sentAt, from }));
   };
-  answer();
+  respond();
   node.transfer('n2');
   t.is(node.raft.leaseReadIndex(), undefined);
-  for (let i = 0; i < 6; i += 1) answer();
+  for (let i = 0; i < 6; i += 1) respond();
 
   t.is(node.raft.status().transferee, undefined);
   t.is(node.raft.leaseReadIndex(), 1);

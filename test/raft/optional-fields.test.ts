@@ -29,8 +29,8 @@ test('the core responds to a heartbeat that has none of the optional fields', (t
   for (const message of [heartbeat, append, read]) raft.step(message);
 
   const { messages, messagesAfterDurable } = raft.ready();
-  const answer = [...messages, ...messagesAfterDurable].find(
+  const response = [...messages, ...messagesAfterDurable].find(
     ({ kind }) => kind === 'heartbeat-response',
   );
-  t.like(answer, { to: 'n2', readId: 7, sentAt: 3 });
+  t.like(response, { to: 'n2', readId: 7, sentAt: 3 });
 });

@@ -73,11 +73,11 @@ test('learners never affect quorumValue()', async (t) => {
 });
 
 test('voteResult() is won with a majority of votes, lost once that is impossible, and otherwise pending', async (t) => {
-  const answer = fc.constantFrom(true, false, undefined);
-  const answers = fc.array(answer, { minLength: ids.length, maxLength: ids.length });
+  const response = fc.constantFrom(true, false, undefined);
+  const responses = fc.array(response, { minLength: ids.length, maxLength: ids.length });
   const outgoings = fc.option(voters, { nil: undefined });
   await fc.assert(
-    fc.property(voters, outgoings, answers, (incoming, outgoing, given) => {
+    fc.property(voters, outgoings, responses, (incoming, outgoing, given) => {
       const votes = new Map<string, boolean>();
       for (const [i, id] of ids.entries()) {
         const vote = given[i];

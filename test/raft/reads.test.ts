@@ -11,10 +11,10 @@ import {
   append,
   appended,
   heartbeat,
-  heartbeatAnswer,
+  heartbeatResponse,
   only,
   readIndex,
-  readIndexAnswer,
+  readIndexResponse,
 } from './harness/messages.ts';
 import { TestNetwork } from './harness/network.ts';
 import type { TestNode } from './harness/node.ts';
@@ -61,7 +61,7 @@ test('a learner can read, but its heartbeat responses do not confirm reads (etcd
   const node = settled({ voters: ['n1', 'n2', 'n3'], learners: ['n4', 'n5'] });
   const readId = node.read();
   const [round = 0] = roundsOf(node);
-  for (const from of ['n4', 'n5']) node.step(heartbeatAnswer({ term: 1, readId: round, from }));
+  for (const from of ['n4', 'n5']) node.step(heartbeatResponse({ term: 1, readId: round, from }));
   t.is(node.reads.get(readId), undefined);
 });
 
@@ -104,13 +104,13 @@ test('pitfall 30: a read that starts during a heartbeat round waits for the next
   const second = node.read();
   t.deepEqual(roundsOf(node), [], 'one round at a time');
 
-  node.step(heartbeatAnswer({ term: 1, readId: round }));
+  node.step(heartbeatResponse({ term: 1, readId: round }));
   t.is(node.reads.get(first), 1);
   t.is(node.reads.get(second), undefined);
   const [next = 0] = roundsOf(node);
-  node.step(heartbeatAnswer({ term: 1, readId: round, from: 'n3' }));
+  node.step(heartbeatResponse({ term: 1, readId: round, from: 'n3' }));
   t.is(node.reads.get(second), undefined, 'answers to the old round count for nothing');
-  node.step(heartbeatAnswer({ term: 1, readId: next, from: 'n3' }));
+  node.step(heartbeatResponse({ term: 1, readId: next, from: 'n3' }));
 
   t.is(node.reads.get(second), 1);
 });
@@ -122,7 +122,7 @@ test('pitfall 30: the ids of reads and heartbeat rounds are never reused, even a
     seen.add(node.read());
     const [round = 0] = roundsOf(node);
     seen.add(round);
-    node.step(heartbeatAnswer({ term: 1, readId: round }));
+    node.step(heartbeatResponse({ term: 1, readId: round }));
   }
   t.is(seen.size, 40);
 
@@ -146,8 +146,8 @@ test('pitfall 30: the response to a request that was sent before a read started 
   const [request] = only(node.sent(), 'read-index');
   const second = node.read();
 
-  const answer = readIndexAnswer({ term: 1, readId: request?.readId ?? 0, readIndex: 3 });
-  node.step(answer, answer);
+  const response = readIndexResponse({ term: 1, readId: request?.readId ?? 0, readIndex: 3 });
+  node.step(response, response);
 
   t.is(node.reads.get(first), 3);
   t.is(node.reads.get(second), undefined);
@@ -164,10 +164,10 @@ test('a follower retries an overdue ReadIndex request with a new id, and accepts
   t.is(new Set(ids).size, 3);
 
   // The leader is slow, so each response arrives after the next retry.
-  node.step(readIndexAnswer({ term: 1, readId: ids[0] ?? 0, readIndex: 3 }));
+  node.step(readIndexResponse({ term: 1, readId: ids[0] ?? 0, readIndex: 3 }));
   t.is(node.reads.get(first), 3);
   t.is(node.reads.get(second), undefined);
-  node.step(readIndexAnswer({ term: 1, readId: ids[2] ?? 0, readIndex: 4 }));
+  node.step(readIndexResponse({ term: 1, readId: ids[2] ?? 0, readIndex: 4 }));
 
   t.is(node.reads.get(second), 4, 'the repetition asked for both');
 });
@@ -177,7 +177,7 @@ test('pitfall 30: responses to heartbeats that were sent before a read started d
   node.tick(2);
   const readId = node.read();
 
-  for (const from of ['n2', 'n3']) node.step(heartbeatAnswer({ term: 1, readId: 0, from }));
+  for (const from of ['n2', 'n3']) node.step(heartbeatResponse({ term: 1, readId: 0, from }));
 
   t.is(node.reads.get(readId), undefined);
 });
@@ -205,8 +205,8 @@ test('a leader that steps down aborts its own reads and rejects those of its fol
   node.step(append({ term: 2 }));
 
   t.deepEqual([...node.readsAborted], [own, waiting]);
-  const [answer] = only(node.sent(), 'read-index-response');
-  t.deepEqual([answer?.to, answer?.readId, answer?.refused], ['n3', 77, true]);
+  const [response] = only(node.sent(), 'read-index-response');
+  t.deepEqual([response?.to, response?.readId, response?.refused], ['n3', 77, true]);
   t.is(node.raft.status().readsWaiting, 0);
 });
 
@@ -229,7 +229,7 @@ test('a follower resends a pending read to the new leader when the leader change
   node.step(append({ term: 2, from: 'n3' }));
   const [second] = only(node.sent(), 'read-index');
   t.is(second?.to, 'n3');
-  node.step(readIndexAnswer({ term: 2, from: 'n3', readId: second?.readId ?? 0, readIndex: 1 }));
+  node.step(readIndexResponse({ term: 2, from: 'n3', readId: second?.readId ?? 0, readIndex: 1 }));
 
   t.is(node.reads.get(readId), 1);
 });
@@ -264,7 +264,7 @@ test('a ReadIndex response from an earlier term does not confirm a read', (t) =>
   const [request] = only(node.sent(), 'read-index');
 
   node.step(append({ term: 2, from: 'n3' }));
-  node.step(readIndexAnswer({ term: 1, readId: request?.readId ?? 0, readIndex: 3 }));
+  node.step(readIndexResponse({ term: 1, readId: request?.readId ?? 0, readIndex: 3 }));
 
   t.is(node.reads.get(readId), undefined);
 });
@@ -275,7 +275,7 @@ test('a follower aborts a read if the leader rejects its ReadIndex request', (t)
   const readId = node.read();
   const [request] = only(node.sent(), 'read-index');
 
-  node.step(readIndexAnswer({ term: 1, readId: request?.readId ?? 0, refused: true }));
+  node.step(readIndexResponse({ term: 1, readId: request?.readId ?? 0, refused: true }));
 
   t.true(node.readsAborted.has(readId));
 });
@@ -302,8 +302,8 @@ test("a follower's new ReadIndex request replaces its older one at the leader", 
 test('a node that is not the leader rejects ReadIndex requests, even those from an older term', (t) => {
   for (const node of [follower(), candidate(), follower({ hardState: { currentTerm: 5 } })]) {
     node.step(readIndex({ term: 1, readId: 9 }));
-    const [answer] = only(node.sent(), 'read-index-response');
-    t.deepEqual([answer?.readId, answer?.refused], [9, true]);
+    const [response] = only(node.sent(), 'read-index-response');
+    t.deepEqual([response?.readId, response?.refused], [9, true]);
   }
 });
 
@@ -367,8 +367,8 @@ test("a late response to a request from before a restart is ignored, even if the
   };
   const [earlier, later] = [ask(9), ask(3)];
 
-  node.step(readIndexAnswer({ term: 1, readId: earlier.pendingReadId, readIndex: 1 }));
-  node.step(readIndexAnswer({ term: 1, readId: later.pendingReadId, readIndex: 5 }));
+  node.step(readIndexResponse({ term: 1, readId: earlier.pendingReadId, readIndex: 1 }));
+  node.step(readIndexResponse({ term: 1, readId: later.pendingReadId, readIndex: 5 }));
 
   t.is(node.reads.get(later.readId), 5);
 });
@@ -379,9 +379,9 @@ test('the response to a delayed heartbeat from an earlier term neither confirms 
   const peer = follower();
   peer.step(append({ term }));
   peer.step(heartbeat({ term: term - 1, readId: 9 * 2 ** 32, sentAt: 1_000_000 }));
-  const [answer] = only(peer.sent(), 'heartbeat-response');
+  const [response] = only(peer.sent(), 'heartbeat-response');
 
-  node.step({ ...answer, from: 'n2', to: 'n1' });
+  node.step({ ...response, from: 'n2', to: 'n1' });
 
   const read = node.reads.get(node.read());
   t.deepEqual([read, node.raft.leaseReadIndex(1000)], [undefined, undefined]);

@@ -12,13 +12,13 @@ import {
   append,
   appended,
   heartbeat,
-  heartbeatAnswer,
-  installAnswer,
+  heartbeatResponse,
+  installResponse,
   installSnapshot,
   preVote,
-  preVoteAnswer,
+  preVoteResponse,
   readIndex,
-  readIndexAnswer,
+  readIndexResponse,
   requestVote,
   timeoutNow,
   vote,
@@ -42,16 +42,16 @@ const makers = {
   'append-entries': (term: number) => append({ term }),
   'append-entries-response': (term: number) => appended({ term }),
   heartbeat: (term: number) => heartbeat({ term }),
-  'heartbeat-response': (term: number) => heartbeatAnswer({ term }),
+  'heartbeat-response': (term: number) => heartbeatResponse({ term }),
   'request-vote': (term: number) => requestVote({ term }),
   'request-vote-response': (term: number) => vote({ term, granted: false }),
   'pre-vote': (term: number) => preVote({ term }),
-  'pre-vote-response': (term: number) => preVoteAnswer({ term, granted: false }),
+  'pre-vote-response': (term: number) => preVoteResponse({ term, granted: false }),
   'install-snapshot': (term: number) => installSnapshot({ term, snapshotIndex: 9 }),
-  'install-snapshot-response': (term: number) => installAnswer({ term }),
+  'install-snapshot-response': (term: number) => installResponse({ term }),
   'timeout-now': (term: number) => timeoutNow({ term }),
   'read-index': (term: number) => readIndex({ term }),
-  'read-index-response': (term: number) => readIndexAnswer({ term, readIndex: 0 }),
+  'read-index-response': (term: number) => readIndexResponse({ term, readIndex: 0 }),
 } satisfies Record<Message['kind'], (term: number) => Message>;
 
 const isRequest = (kind: string): boolean => !kind.endsWith('-response') && kind !== 'timeout-now';
@@ -74,11 +74,11 @@ for (const [role, make] of Object.entries(roles)) {
           return;
         }
         node.step(makeMessage(term));
-        const answers = node.sent();
+        const responses = node.sent();
         const readWaits = role === 'leader' && kind === 'read-index' && term < 3;
         if (isRequest(kind) && !readWaits) {
           t.true(
-            answers.some(({ to }) => to === 'n2'),
+            responses.some(({ to }) => to === 'n2'),
             'a request is answered',
           );
         }

@@ -11,7 +11,7 @@ import { outcomeName } from '../../src/protocol/outcome.ts';
 import { ResponseReader } from '../../src/protocol/response.ts';
 import { Admission } from '../../src/replica/admission.ts';
 import { Proposals } from '../../src/replica/proposals.ts';
-import { nobody } from '../../src/replica/replies.ts';
+import { nobody } from '../../src/replica/responses.ts';
 import { shortage } from '../../src/replica/usage-monitor.ts';
 import { StateMachine } from '../../src/state-machine/state-machine.ts';
 import { apply, del, move, payloadOf, set } from '../protocol/batches.ts';
@@ -29,9 +29,9 @@ test('when memory is full, an atomic write that only deletes is applied, and one
 
   t.is(admission.admit(payloadOf([{ commands: [...adding, set('d', 1)] }]), 0), 'memory-full');
   const admitted = admission.admit(payloadOf([{ commands: [...adding, ...commit(del('b'))] }]), 0);
-  machine.apply(admitted, { index: 2, term: 1 }, (answer) => {
+  machine.apply(admitted, { index: 2, term: 1 }, (response) => {
     const reader = new ResponseReader();
-    reader.reset({ bytes: Buffer.from(answer), start: 0, end: answer.length });
+    reader.reset({ bytes: Buffer.from(response), start: 0, end: response.length });
     while (reader.next()) outcomes.push(outcomeName(reader.outcome));
   });
 

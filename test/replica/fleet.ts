@@ -49,7 +49,7 @@ export interface FleetNode extends Member {
 }
 
 /** The response that the client received for one request. */
-export type Answer =
+export type ClientResponse =
   | { readonly kind: 'ok'; readonly index: number; readonly outcomes: readonly number[] }
   | { readonly kind: 'registered'; readonly clientId: number }
   | {
@@ -79,7 +79,7 @@ export class Fleet {
   readonly space: Space = new Space(allocateSpace(128));
   readonly members: MemberTable;
   readonly nodes: FleetNode[];
-  readonly answers: Map<number, Answer> = new Map();
+  readonly responses: Map<number, ClientResponse> = new Map();
   readonly hints: ActorId[] = [];
   /** The links, as `source>destination`, whose frames are not delivered. */
   readonly cut: Set<string> = new Set();
@@ -272,9 +272,9 @@ export class Fleet {
   }
 
   /** Runs rounds until the request has a response, and returns that response. */
-  answer(requestId: number, roundsMax = 1000): Answer {
-    this.until(() => this.answers.has(requestId), { roundsMax });
-    return this.answers.get(requestId) as Answer;
+  responseTo(requestId: number, roundsMax = 1000): ClientResponse {
+    this.until(() => this.responses.has(requestId), { roundsMax });
+    return this.responses.get(requestId) as ClientResponse;
   }
 
   readonly #incarnations = new Map<string, number>();
@@ -354,16 +354,19 @@ export class Fleet {
         this.hints.push(bytes.readUInt32LE(start));
         return;
       case clientFrame.refusal:
-        this.answers.set(correlationId, {
+        this.responses.set(correlationId, {
           kind: 'refused',
           reason: rejectionReason(bytes.readUInt32LE(start)),
           leader: bytes.readUInt32LE(start + 4),
         });
         return;
-      case clientFrame.writeReply:
-        this.answers.set(correlationId, readWriteReply(Buffer.from(bytes.subarray(start, end))));
+      case clientFrame.writeResponse:
+        this.responses.set(
+          correlationId,
+          readWriteResponse(Buffer.from(bytes.subarray(start, end))),
+        );
         return;
-      case clientFrame.partOfReply:
+      case clientFrame.partOfResponse:
         this.#collect(correlationId, bytes.subarray(start, end));
         return;
       case clientFrame.hold:
@@ -388,7 +391,7 @@ export class Fleet {
         reader.hasValue ? decodeValue(reader.bytes, reader.valueStart, reader.valueEnd) : undefined,
       );
     }
-    this.answers.set(requestId, { kind: 'values', index: reader.index, values });
+    this.responses.set(requestId, { kind: 'values', index: reader.index, values });
   }
 }
 
@@ -399,7 +402,7 @@ interface Stamp {
   readonly requestId: number;
 }
 
-function readWriteReply(bytes: Buffer): Answer {
+function readWriteResponse(bytes: Buffer): ClientResponse {
   const reader = new ResponseReader();
   reader.reset({ bytes, start: 0, end: bytes.length });
   const outcomes: number[] = [];

@@ -28,10 +28,10 @@ test('a restarted follower does not mistake the response to a write it forwarded
   fleet.cut.add(`${follower.id}>${leader.id}`);
   fleet.until(() => follower.raft.leaderId === leader.id);
   fleet.cut.clear();
-  const answer = fleet.answer(fleet.set(follower.id, 'after', 2));
+  const response = fleet.responseTo(fleet.set(follower.id, 'after', 2));
 
   t.is(leader.raft.role, 'leader');
-  t.is(answer.kind === 'ok' && answer.index, before + 1);
+  t.is(response.kind === 'ok' && response.index, before + 1);
 });
 
 test('a new client does not receive the response to a request from an earlier client with the same address', (t) => {
@@ -45,5 +45,5 @@ test('a new client does not receive the response to a request from an earlier cl
   fleet.until(() => leader.replica.gauges.pending === 0);
   fleet.round();
 
-  t.false(fleet.answers.has(early));
+  t.false(fleet.responses.has(early));
 });

@@ -24,7 +24,7 @@ function roundsUntilEmpty(fleet: Fleet): number {
 
 /** Grants a lease to a thread, and sets a key that is attached to it. */
 function setFor(fleet: Fleet, { id }: FleetNode, owner: string): void {
-  fleet.answer(
+  fleet.responseTo(
     fleet.write(id, (batch) => {
       batch.add(op.lease, owner, undefined, [ttlMs]);
       batch.set('k', 1, [-1, 1, 0]);
@@ -35,7 +35,7 @@ function setFor(fleet: Fleet, { id }: FleetNode, owner: string): void {
 test('a key with a TTL is deleted on every node, even if there are no further writes', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
-  fleet.answer(fleet.write(leader.id, (batch) => batch.set('k', 1, [-1, 0, ttlMs])));
+  fleet.responseTo(fleet.write(leader.id, (batch) => batch.set('k', 1, [-1, 0, ttlMs])));
 
   const rounds = roundsUntilEmpty(fleet);
 
@@ -46,7 +46,7 @@ test('a key with a TTL is deleted on every node, even if there are no further wr
 test('a key keeps its expiry time when the leader crashes', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
-  fleet.answer(fleet.write(leader.id, (batch) => batch.set('k', 1, [-1, 0, 2 * ttlMs])));
+  fleet.responseTo(fleet.write(leader.id, (batch) => batch.set('k', 1, [-1, 0, 2 * ttlMs])));
   for (let round = 0; round < ttlMs; round += 1) fleet.round();
 
   fleet.crash(leader.id);
@@ -58,10 +58,10 @@ test('a key keeps its expiry time when the leader crashes', (t) => {
 test('after its thread has stalled, a leader deletes expired keys before it responds to a read', (t) => {
   const fleet = new Fleet();
   const { id } = fleet.elect();
-  fleet.answer(fleet.write(id, (batch) => batch.set('k', 1, [-1, 0, ttlMs])));
+  fleet.responseTo(fleet.write(id, (batch) => batch.set('k', 1, [-1, 0, ttlMs])));
   fleet.node(id).replica.tick(5_000);
 
-  t.like(fleet.answer(fleet.get(id, ['k'], 'stale')), { values: [undefined] });
+  t.like(fleet.responseTo(fleet.get(id, ['k'], 'stale')), { values: [undefined] });
 });
 
 /** Stops all nodes, lets time pass, and starts them as another run. */
@@ -78,7 +78,7 @@ for (const role of ['leader', 'follower']) {
   test(`after the cluster is reopened, the first read on a ${role} does not return a key that expired while it was closed`, (t) => {
     const fleet = new Fleet();
     const { id } = fleet.elect();
-    fleet.answer(
+    fleet.responseTo(
       fleet.write(id, (batch) => {
         batch.set('over', 1, [-1, 0, 1_000]);
         batch.set('stays', 2, [-1, 0, 3_000]);
@@ -91,7 +91,7 @@ for (const role of ['leader', 'follower']) {
       (node) => (node === leader) === (role === 'leader'),
     ) as FleetNode;
     fleet.until(() => asked.raft.leaderId !== undefined);
-    t.like(fleet.answer(fleet.get(asked.id, ['over', 'stays'])), { values: [undefined, 2] });
+    t.like(fleet.responseTo(fleet.get(asked.id, ['over', 'stays'])), { values: [undefined, 2] });
     t.true(roundsUntilEmpty(fleet) > 900);
   });
 }
@@ -132,7 +132,7 @@ test('when a thread with 2,500 leases exits, all are revoked and the leader then
     for (let left = 2500; left > 0; left -= 1) batch.add(op.lease, owner, undefined, [ttlMs]);
     batch.set('k', 1, [-1, 2500, 0]);
   });
-  fleet.answer(opened);
+  fleet.responseTo(opened);
 
   fleet.replaceClient();
   roundsUntilEmpty(fleet);
@@ -150,7 +150,7 @@ test('after the cluster is reopened, the lease of a thread from the earlier run 
 
   const leader = reopen(fleet, 0);
 
-  t.like(fleet.answer(fleet.get(leader.id, ['k'])), { values: [1] });
+  t.like(fleet.responseTo(fleet.get(leader.id, ['k'])), { values: [1] });
   t.true(roundsUntilEmpty(fleet) < ttlMs);
 });
 
@@ -178,7 +178,7 @@ test('timesLeft() returns the remaining TTLs of many keys in chunks of 2,000 @sl
     const fill = (batch: BatchWriter): void => {
       for (let at = first; at < first + 500; at += 1) batch.set(`k${at}`, 1, [-1, 0, 9_000 + at]);
     };
-    fleet.answer(fleet.write(id, fill));
+    fleet.responseTo(fleet.write(id, fill));
   }
 
   const pairs = finish(machine.timesLeft()).map(({ length }) => length / 2);

@@ -10,24 +10,24 @@ import test from 'ava';
 import { op } from '../../src/protocol/command.ts';
 import { noActor } from '../../src/protocol/frames.ts';
 import { outcome } from '../../src/protocol/outcome.ts';
-import { type Answer, Fleet, type FleetNode } from './fleet.ts';
+import { type ClientResponse, Fleet, type FleetNode } from './fleet.ts';
 
 function follower(fleet: Fleet): FleetNode {
   return fleet.nodes.find((node) => node !== fleet.leader && !node.isDown) as FleetNode;
 }
 
 function register(fleet: Fleet, id: string): number {
-  const answer = fleet.answer(fleet.write(id, (batch) => batch.add(op.register, '')));
-  return (answer as Extract<Answer, { kind: 'registered' }>).clientId;
+  const response = fleet.responseTo(fleet.write(id, (batch) => batch.add(op.register, '')));
+  return (response as Extract<ClientResponse, { kind: 'registered' }>).clientId;
 }
 
 test('a leader commits a write, applies it everywhere and responds to the client', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
 
-  const answer = fleet.answer(fleet.set(leader.id, 'a', 1));
+  const response = fleet.responseTo(fleet.set(leader.id, 'a', 1));
 
-  t.deepEqual(answer, { kind: 'ok', index: 2, outcomes: [outcome.ok] });
+  t.deepEqual(response, { kind: 'ok', index: 2, outcomes: [outcome.ok] });
   fleet.until(() => fleet.nodes.every(({ machine }) => machine.size === 1));
   t.is(new Set(fleet.nodes.map(({ machine }) => machine.digest())).size, 1);
 });
@@ -35,7 +35,7 @@ test('a leader commits a write, applies it everywhere and responds to the client
 test('a leader sends an entry before it stores it, and the entry survives if it crashes in between (§10.2.1)', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
-  fleet.answer(fleet.set(leader.id, 'a', 1));
+  fleet.responseTo(fleet.set(leader.id, 'a', 1));
   leader.storage.append = () => {
     throw new Error('killed');
   };
@@ -58,7 +58,7 @@ test('a follower sends its acknowledgement before it runs storage maintenance, i
   const leader = fleet.elect();
   const { storage, replica, links } = follower(fleet);
   const sent = (): number => links.get(leader.actor)?.memory.counters.sent ?? 0;
-  fleet.answer(fleet.set(leader.id, 'a', 1));
+  fleet.responseTo(fleet.set(leader.id, 'a', 1));
   fleet.round({ ticks: 0 });
   fleet.set(leader.id, 'a', 2);
   leader.mailbox.drain((frame) => leader.replica.receive(frame));
@@ -82,7 +82,7 @@ test('a follower whose disk sync is still pending after a tick wakes up again at
   const syncs: (() => void)[] = [];
   storage.sync = (done) => void syncs.push(done);
 
-  fleet.answer(fleet.set(leader.id, 'a', 1));
+  fleet.responseTo(fleet.set(leader.id, 'a', 1));
   t.is(replica.dueTicks, 1);
   for (const done of syncs) done();
   fleet.round();
@@ -95,27 +95,27 @@ test('a read on a follower is served without waiting for a tick, even if its own
   const fleet = new Fleet();
   const leader = fleet.elect();
   const late = follower(fleet);
-  fleet.answer(fleet.set(leader.id, 'a', 1));
+  fleet.responseTo(fleet.set(leader.id, 'a', 1));
   late.storage.sync = () => {};
   const write = fleet.set(leader.id, 'a', 2);
-  fleet.until(() => fleet.answers.has(write), { ticks: 0 });
+  fleet.until(() => fleet.responses.has(write), { ticks: 0 });
 
   const read = fleet.get(late.id, ['a']);
-  fleet.until(() => fleet.answers.has(read), { ticks: 0 });
+  fleet.until(() => fleet.responses.has(read), { ticks: 0 });
 
-  t.like(fleet.answers.get(read), { kind: 'values', values: [2] });
+  t.like(fleet.responses.get(read), { kind: 'values', values: [2] });
 });
 
 test('the response to a forwarded write wakes the follower that forwarded it, whichever that is', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
-  fleet.answer(fleet.set(leader.id, 'a', 0));
+  fleet.responseTo(fleet.set(leader.id, 'a', 0));
 
   for (const { id, actor } of fleet.nodes.filter((node) => node !== leader)) {
     const request = fleet.set(id, 'a', 1);
     // Discard the wakeup that the client's request caused.
     fleet.space.takeReasons(actor);
-    fleet.until(() => fleet.answers.has(request), { ticks: 0 });
+    fleet.until(() => fleet.responses.has(request), { ticks: 0 });
 
     t.not(fleet.space.takeReasons(actor), 0, id);
   }
@@ -124,7 +124,7 @@ test('the response to a forwarded write wakes the follower that forwarded it, wh
 test('whether a checkpoint is due is checked on the next tick, not after every small write', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
-  fleet.answer(fleet.set(leader.id, 'a', 1));
+  fleet.responseTo(fleet.set(leader.id, 'a', 1));
   fleet.round({ ticks: 0 });
   let looks = 0;
   const { snapshots } = leader.storage;
@@ -151,13 +151,13 @@ test('client requests from one mailbox drain become one entry, and each gets its
   });
   const third = fleet.set(leader.id, 'c', 3);
 
-  t.deepEqual(fleet.answer(first), { kind: 'ok', index: 2, outcomes: [outcome.ok] });
-  t.deepEqual(fleet.answers.get(second), {
+  t.deepEqual(fleet.responseTo(first), { kind: 'ok', index: 2, outcomes: [outcome.ok] });
+  t.deepEqual(fleet.responses.get(second), {
     kind: 'ok',
     index: 2,
     outcomes: [outcome.ok, outcome.absent],
   });
-  t.deepEqual(fleet.answers.get(third), { kind: 'ok', index: 2, outcomes: [outcome.ok] });
+  t.deepEqual(fleet.responses.get(third), { kind: 'ok', index: 2, outcomes: [outcome.ok] });
   t.is(leader.replica.gauges.entriesProposed, 1);
   t.is(leader.replica.gauges.commandsApplied, 4);
 });
@@ -173,8 +173,8 @@ test('large writes from one mailbox drain are split into several entries, and al
 
   // An entry is closed once it reaches 256 KiB, so the third write starts a second entry.
   const indexes = requests.map((request) => {
-    const answer = fleet.answer(request);
-    return answer.kind === 'ok' ? answer.index : 0;
+    const response = fleet.responseTo(request);
+    return response.kind === 'ok' ? response.index : 0;
   });
   t.deepEqual(indexes, [2, 2, 3, 3]);
   t.is(leader.replica.gauges.entriesProposed, 2);
@@ -195,7 +195,7 @@ test('writes from one mailbox drain that together exceed entryBytesMax are all c
     fleet.set(leader.id, `k${at}`, `${at}`.repeat(150 << 10)),
   );
 
-  for (const request of requests) t.is(fleet.answer(request).kind, 'ok');
+  for (const request of requests) t.is(fleet.responseTo(request).kind, 'ok');
   fleet.until(() => fleet.nodes.every(({ machine }) => machine.size === 5));
   t.is(new Set(fleet.nodes.map(({ machine }) => machine.digest())).size, 1);
 });
@@ -223,7 +223,7 @@ test('writes that arrive in the same mailbox drain that deposes the leader fail 
   leader.mailbox.release();
 
   t.is(leader.raft.role, 'follower');
-  for (const request of requests) t.is(fleet.answer(request).kind, 'refused');
+  for (const request of requests) t.is(fleet.responseTo(request).kind, 'refused');
   t.is(leader.machine.size, 0);
 });
 
@@ -232,7 +232,7 @@ test('a follower forwards a write to the leader, and relays the response (etcd T
   fleet.elect();
   const node = follower(fleet);
 
-  t.is(fleet.answer(fleet.set(node.id, 'a', 1)).kind, 'ok');
+  t.is(fleet.responseTo(fleet.set(node.id, 'a', 1)).kind, 'ok');
   t.is(node.replica.gauges.forwarded, 1);
   t.is(node.replica.gauges.pending, 0);
 });
@@ -240,19 +240,19 @@ test('a follower forwards a write to the leader, and relays the response (etcd T
 test('a node that knows of no leader rejects a write immediately with no-leader', (t) => {
   const fleet = new Fleet();
 
-  const answer = fleet.answer(fleet.set('n1', 'a', 1), 2);
+  const response = fleet.responseTo(fleet.set('n1', 'a', 1), 2);
 
-  t.deepEqual(answer, { kind: 'refused', reason: 'no-leader', leader: noActor });
+  t.deepEqual(response, { kind: 'refused', reason: 'no-leader', leader: noActor });
 });
 
 test('a rejected write is not applied when a duplicate of it arrives later', (t) => {
   const fleet = new Fleet();
   const requestId = fleet.set('n1', 'a', 1);
-  t.is(fleet.answer(requestId).kind, 'refused');
+  t.is(fleet.responseTo(requestId).kind, 'refused');
   fleet.elect();
 
   fleet.set('n1', 'a', 1, { requestId });
-  fleet.answer(fleet.set('n1', 'b', 1));
+  fleet.responseTo(fleet.set('n1', 'b', 1));
 
   t.is(fleet.leader?.machine.size, 1);
 });
@@ -273,16 +273,16 @@ test('pitfall 35: a leader that is deposed with a pending write responds with in
   fleet.isolate(old.id);
 
   const lost = fleet.set(old.id, 'a', 'lost');
-  const answer = fleet.answer(lost);
+  const response = fleet.responseTo(lost);
   fleet.until(() => fleet.leader !== undefined && fleet.leader !== old);
-  const kept = fleet.answer(fleet.set((fleet.leader as FleetNode).id, 'a', 'kept'));
+  const kept = fleet.responseTo(fleet.set((fleet.leader as FleetNode).id, 'a', 'kept'));
   fleet.heal();
   fleet.until(() => fleet.nodes.every(({ replica }) => replica.gauges.commandsApplied === 1));
 
-  t.is(answer.kind === 'refused' && answer.reason, 'in-doubt');
+  t.is(response.kind === 'refused' && response.reason, 'in-doubt');
   t.is(kept.kind, 'ok');
   t.is(old.replica.gauges.pending, 0);
-  t.deepEqual(fleet.answers.get(lost), answer, 'no second answer came');
+  t.deepEqual(fleet.responses.get(lost), response, 'no second answer came');
 });
 
 for (const { patienceTicks, cause } of [
@@ -295,9 +295,9 @@ for (const { patienceTicks, cause } of [
     const node = follower(fleet);
     fleet.isolate(leader.id);
 
-    const answer = fleet.answer(fleet.set(node.id, 'a', 1));
+    const response = fleet.responseTo(fleet.set(node.id, 'a', 1));
 
-    t.is(answer.kind === 'refused' && answer.reason, 'in-doubt');
+    t.is(response.kind === 'refused' && response.reason, 'in-doubt');
     t.is(node.replica.gauges.pending, 0);
     t.is(node.raft.leaderId === leader.id, cause !== 'the leader changes');
   });
@@ -334,17 +334,17 @@ test('pitfall 33: a retried write is applied once, and gets the original respons
   const clientId = register(fleet, leader.id);
   const stamp = { clientId, firstSerial: 1 };
 
-  const first = fleet.answer(
+  const first = fleet.responseTo(
     fleet.write(leader.id, (b) => b.cas('a', { expected: 0, value: 1 }), stamp),
   );
-  fleet.answer(fleet.set(leader.id, 'a', 0));
-  const again = fleet.answer(
+  fleet.responseTo(fleet.set(leader.id, 'a', 0));
+  const again = fleet.responseTo(
     fleet.write(leader.id, (b) => b.cas('a', { expected: 0, value: 1 }), stamp),
   );
 
   t.deepEqual(again, first);
   t.deepEqual(again.kind === 'ok' && again.outcomes, [outcome.mismatch]);
-  const read = fleet.answer(fleet.get(leader.id, ['a']));
+  const read = fleet.responseTo(fleet.get(leader.id, ['a']));
   t.deepEqual(read.kind === 'values' && read.values, [0]);
 });
 
@@ -353,9 +353,9 @@ for (const role of ['leader', 'follower'] as const) {
     const fleet = new Fleet();
     const leader = fleet.elect();
     const node = role === 'leader' ? leader : follower(fleet);
-    const write = fleet.answer(fleet.set(leader.id, 'a', 'new'));
+    const write = fleet.responseTo(fleet.set(leader.id, 'a', 'new'));
 
-    const read = fleet.answer(fleet.get(node.id, ['a', 'b']));
+    const read = fleet.responseTo(fleet.get(node.id, ['a', 'b']));
 
     t.true(read.kind === 'values' && write.kind === 'ok' && read.index >= write.index);
     t.deepEqual(read.kind === 'values' && read.values, ['new', undefined]);
@@ -366,40 +366,40 @@ for (const role of ['leader', 'follower'] as const) {
 test('an isolated leader rejects a linearizable read, but still serves a stale read', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
-  fleet.answer(fleet.set(leader.id, 'a', 1));
+  fleet.responseTo(fleet.set(leader.id, 'a', 1));
   fleet.isolate(leader.id);
 
-  const answer = fleet.answer(fleet.get(leader.id, ['a']));
+  const response = fleet.responseTo(fleet.get(leader.id, ['a']));
 
-  t.is(answer.kind, 'refused');
+  t.is(response.kind, 'refused');
   t.is(leader.replica.gauges.pending, 0);
-  const stale = fleet.answer(fleet.get(leader.id, ['a'], 'stale'));
+  const stale = fleet.responseTo(fleet.get(leader.id, ['a'], 'stale'));
   t.deepEqual(stale.kind === 'values' && stale.values, [1]);
 });
 
 test('a lease read is served immediately while the lease is valid, and waits otherwise', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
-  fleet.answer(fleet.set(leader.id, 'a', 1));
+  fleet.responseTo(fleet.set(leader.id, 'a', 1));
   for (let round = 0; round < 10; round += 1) fleet.round();
 
-  const held = fleet.answer(fleet.get(leader.id, ['a'], 'lease'), 2);
+  const held = fleet.responseTo(fleet.get(leader.id, ['a'], 'lease'), 2);
   fleet.isolate(leader.id);
   for (let round = 0; round < 9; round += 1) fleet.round();
   const request = fleet.get(leader.id, ['a'], 'lease');
   fleet.round();
 
   t.is(held.kind, 'values');
-  t.false(fleet.answers.get(request)?.kind === 'values');
+  t.false(fleet.responses.get(request)?.kind === 'values');
 });
 
 test('a response that is too large for one message is delivered in several parts', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
   const keys = Array.from({ length: 4 }, (_, at) => `k${at}`);
-  for (const key of keys) fleet.answer(fleet.set(leader.id, key, key.repeat(20_000)));
+  for (const key of keys) fleet.responseTo(fleet.set(leader.id, key, key.repeat(20_000)));
 
-  const read = fleet.answer(fleet.get(leader.id, keys));
+  const read = fleet.responseTo(fleet.get(leader.id, keys));
 
   t.deepEqual(
     read.kind === 'values' && read.values,
@@ -410,13 +410,13 @@ test('a response that is too large for one message is delivered in several parts
 test("responses that do not fit in the client's message buffer are all delivered as the client reads", (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
-  fleet.answer(fleet.set(leader.id, 'big', 'x'.repeat(60_000)));
+  fleet.responseTo(fleet.set(leader.id, 'big', 'x'.repeat(60_000)));
 
   // 40 responses of 60 kB do not fit in the client's 1 MiB ring buffer.
   const requests = Array.from({ length: 40 }, () => fleet.get(leader.id, ['big']));
   for (const request of requests) {
-    const answer = fleet.answer(request);
-    t.is(answer.kind === 'values' && (answer.values[0] as string).length, 60_000);
+    const response = fleet.responseTo(request);
+    t.is(response.kind === 'values' && (response.values[0] as string).length, 60_000);
   }
   t.is(leader.replica.gauges.pending, 0);
 });
@@ -426,7 +426,7 @@ test('every node trims the log entries that it has in a snapshot and that all no
   const leader = fleet.elect();
   const value = 'x'.repeat(1000);
 
-  for (let at = 0; at < 300; at += 1) fleet.answer(fleet.set(leader.id, `k${at % 7}`, value));
+  for (let at = 0; at < 300; at += 1) fleet.responseTo(fleet.set(leader.id, `k${at % 7}`, value));
   for (let round = 0; round < 20; round += 1) fleet.round();
 
   for (const { replica } of fleet.nodes) {
@@ -442,7 +442,7 @@ test('the leader keeps its log for a follower that is down, and trims it once th
   const away = follower(fleet);
   fleet.crash(away.id);
   const value = 'x'.repeat(1000);
-  for (let at = 0; at < 300; at += 1) fleet.answer(fleet.set(leader.id, `k${at % 7}`, value));
+  for (let at = 0; at < 300; at += 1) fleet.responseTo(fleet.set(leader.id, `k${at % 7}`, value));
 
   t.true(leader.replica.gauges.firstLogIndex < 5);
   fleet.restart(away.id);
@@ -458,7 +458,7 @@ test('restarted nodes recover their state from the snapshot and the log, and app
   for (let serial = 1; serial <= 200; serial += 1) {
     const stamp = { clientId, firstSerial: serial };
     const step = { expected: serial === 1 ? undefined : serial - 1, value: serial };
-    const answer = fleet.answer(
+    const response = fleet.responseTo(
       fleet.write(
         'n1',
         (b) => {
@@ -469,17 +469,17 @@ test('restarted nodes recover their state from the snapshot and the log, and app
         { ...stamp, firstSerial: serial * 3 },
       ),
     );
-    t.is(answer.kind, 'ok');
+    t.is(response.kind, 'ok');
   }
   for (const { id } of fleet.nodes) {
     fleet.crash(id);
     fleet.restart(id);
     fleet.elect();
   }
-  fleet.answer(fleet.set('n1', 'last', 1));
+  fleet.responseTo(fleet.set('n1', 'last', 1));
   fleet.until(() => new Set(fleet.nodes.map(({ machine }) => machine.digest())).size === 1);
 
-  const read = fleet.answer(fleet.get('n2', ['n', 'last']));
+  const read = fleet.responseTo(fleet.get('n2', ['n', 'last']));
   t.deepEqual(read.kind === 'values' && read.values, [200, 1]);
 });
 

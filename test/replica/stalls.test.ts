@@ -33,7 +33,7 @@ for (const size of [1, 3]) {
 
     stall(fleet, leader);
     t.is(leader.raft.ticks, sentAt + stallMs, 'the stall counts once');
-    fleet.answer(request);
+    fleet.responseTo(request);
     fleet.until(() => leader.machine.size === 0);
 
     const livedMs = leader.raft.ticks - sentAt - stallMs;
@@ -44,8 +44,8 @@ for (const size of [1, 3]) {
 test('a leader does not serve reads from a lease that expired during a stall', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
-  fleet.answer(fleet.set(leader.id, 'k', 1));
-  fleet.answer(fleet.get(leader.id, ['k'], 'lease'), 2);
+  fleet.responseTo(fleet.set(leader.id, 'k', 1));
+  fleet.responseTo(fleet.get(leader.id, ['k'], 'lease'), 2);
 
   fleet.get(leader.id, ['k'], 'lease');
   stall(fleet, leader);
@@ -59,9 +59,9 @@ test('a follower that stalls just before it receives AppendEntries still waits i
     const fleet = new Fleet();
     const leader = fleet.elect();
     const follower = fleet.nodes.find((node) => node !== leader) as FleetNode;
-    fleet.answer(fleet.set(leader.id, 'k', 1));
+    fleet.responseTo(fleet.set(leader.id, 'k', 1));
     follower.isDown = true;
-    fleet.answer(fleet.set(leader.id, 'k', 2));
+    fleet.responseTo(fleet.set(leader.id, 'k', 2));
     follower.isDown = false;
     if (isStalling) stall(fleet, follower);
     else fleet.round({ ticks: 0 });
@@ -77,7 +77,7 @@ test('a follower that stalls just before it receives AppendEntries still waits i
 test('many stalls within one loop iteration do not depose the leader', (t) => {
   const fleet = new Fleet();
   const { id, mailbox, replica, raft } = fleet.elect();
-  fleet.answer(fleet.set(id, 'k', 0));
+  fleet.responseTo(fleet.set(id, 'k', 0));
   for (let at = 1; at <= 10; at += 1) fleet.set(id, 'k', at);
   let lateTicks = 0;
 

@@ -34,11 +34,11 @@ function configurationOf(prng: Prng): Configuration {
 }
 
 /** Returns the first responders that form a quorum, or all followers if they do not form one. */
-function neededOf(answers: readonly number[], { voters, outgoing = voters }: Configuration) {
-  for (let count = 0; count <= answers.length; count += 1) {
-    const ids = [self.id, ...answers.slice(0, count).map(nameOf)];
+function neededOf(responses: readonly number[], { voters, outgoing = voters }: Configuration) {
+  for (let count = 0; count <= responses.length; count += 1) {
+    const ids = [self.id, ...responses.slice(0, count).map(nameOf)];
     const isMajority = (all) => 2 * all.filter((id) => ids.includes(id)).length > all.length;
-    if (isMajority(voters) && isMajority(outgoing)) return answers.slice(0, count);
+    if (isMajority(voters) && isMajority(outgoing)) return responses.slice(0, count);
   }
   return followers;
 }
@@ -56,7 +56,7 @@ class Run {
    */
   readonly #sleepers = new Map<number, number>();
   /** The followers that have responded since the membership changed or a majority was late. */
-  #answers: number[] = [];
+  #responses: number[] = [];
   #hasFaults = false;
   #tick = 0;
   /** The last tick in which an iteration ended with everything committed or a message overdue. */
@@ -75,18 +75,18 @@ class Run {
     this.#hasFaults = prng.chance(0.1);
     if (prng.chance(0.3)) {
       this.#tick += 1;
-      if (raft.commitIndex < raft.lastLogIndex) this.#answers = [];
+      if (raft.commitIndex < raft.lastLogIndex) this.#responses = [];
       this.#wakes.beginTick();
     }
     for (const actor of prng.shuffle(followers).slice(0, prng.int(0, 3))) {
-      this.#answers.push(actor);
+      this.#responses.push(actor);
       this.#wakes.recordResponse(actor);
     }
     if (prng.chance(0.6)) raft.commitIndex = raft.lastLogIndex;
     if (prng.chance(0.4)) raft.lastLogIndex += 1;
     if (prng.chance(0.1)) {
       raft.configuration = configurationOf(prng);
-      this.#answers = [];
+      this.#responses = [];
       this.#wakes.resetFastest();
     }
     if (prng.chance(0.6)) for (const actor of followers) this.#send(actor);
@@ -96,7 +96,7 @@ class Run {
   #send(actor: number): void {
     const isSmall = this.#prng.chance(0.8);
     const message = this.#prng.pick(isSmall ? small : urgent) as OutboundMessage;
-    const isSpare = !neededOf(this.#answers, this.#raft.configuration).includes(actor);
+    const isSpare = !neededOf(this.#responses, this.#raft.configuration).includes(actor);
     const sleeps = isSmall && isSpare && this.#canWake && !this.#hasFaults;
     equal(this.#wakes.deferWake(message, actor), sleeps, `whether ${message.kind} may wait`);
     if (sleeps && !this.#sleepers.has(actor)) this.#sleepers.set(actor, this.#tick);

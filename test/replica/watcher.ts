@@ -49,7 +49,7 @@ export class Watcher {
 
   ask(request: Partial<WatchRequest>): void {
     const nothing = { isServing: true, wantsReport: false, covered: 0, closed: [], opened: [] };
-    this.#channel.post(encodeRequest({ ...nothing, ...request }), { wantsAnswer: true });
+    this.#channel.post(encodeRequest({ ...nothing, ...request }), { wantsResponse: true });
     this.#channel.flush();
   }
 

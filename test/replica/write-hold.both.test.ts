@@ -21,7 +21,7 @@ function iterate({ mailbox, replica }: FleetNode, { holdsWrites = false } = {}):
 function settled(size = 3): { fleet: Fleet; leader: FleetNode } {
   const fleet = new Fleet({ size });
   const leader = fleet.elect();
-  fleet.answer(fleet.set(leader.id, 'a', 0));
+  fleet.responseTo(fleet.set(leader.id, 'a', 0));
   fleet.round({ ticks: 0 });
   return { fleet, leader };
 }
@@ -70,9 +70,9 @@ test('writes that are held back stay out of the log, and are later appended inta
   });
 
   t.is(leader.raft.lastLogIndex, lastLogIndex);
-  for (const id of requests) t.like(fleet.answer(id), { kind: 'ok', index: lastLogIndex + 1 });
+  for (const id of requests) t.like(fleet.responseTo(id), { kind: 'ok', index: lastLogIndex + 1 });
   const values = ['x', 'y', 'z'].map((key) => key.repeat(2_000));
-  t.like(fleet.answer(fleet.get(leader.id, ['x', 'y', 'z'])), { values });
+  t.like(fleet.responseTo(fleet.get(leader.id, ['x', 'y', 'z'])), { values });
 });
 
 test('a leader that is deposed while it holds a write back rejects the write with not-leader', (t) => {
@@ -82,8 +82,8 @@ test('a leader that is deposed while it holds a write back rejects the write wit
 
   leader.raft.leaderEnded(leader.raft.currentTerm);
 
-  t.like(fleet.answer(request), { kind: 'refused', reason: 'not-leader' });
-  t.like(fleet.answer(fleet.get(fleet.elect().id, ['held'])), { values: [undefined] });
+  t.like(fleet.responseTo(request), { kind: 'refused', reason: 'not-leader' });
+  t.like(fleet.responseTo(fleet.get(fleet.elect().id, ['held'])), { values: [undefined] });
 });
 
 test('seal(), which stops a closing node from accepting writes, first appends a write that was held back', (t) => {
@@ -94,7 +94,7 @@ test('seal(), which stops a closing node from accepting writes, first appends a 
   leader.replica.seal();
   const { lastLogIndex } = leader.raft;
 
-  t.like(fleet.answer(request), { kind: 'ok', index: lastLogIndex });
+  t.like(fleet.responseTo(request), { kind: 'ok', index: lastLogIndex });
 });
 
 interface Load {

@@ -29,9 +29,9 @@ test('a check of a key range passes unless a key in that range was added, change
     apply(machine, 1, { commands: [clock('run'), set('b/1', 1), set('b/2', 1)] });
     const range = { kind: 'checkSpan', key: 'b/', end: 'b0', args: [machine.revision, 2] };
 
-    const answers = apply(machine, 2, { commands: [...commands, ...commit(range, set('z', 1))] });
+    const responses = apply(machine, 2, { commands: [...commands, ...commit(range, set('z', 1))] });
 
-    t.is(answers[commands.length].outcome, wanted, JSON.stringify(commands));
+    t.is(responses[commands.length].outcome, wanted, JSON.stringify(commands));
     t.is(machine.entries().has('z'), wanted === 'ok');
   }
 });
@@ -68,14 +68,16 @@ test('arbitrary commits never crash the state machine, and pausing between steps
   const batch = fc.array(fc.array(command, { maxLength: 4 }).map((parts) => commit(...parts)));
   const run = (commands, steps) => {
     const machine = new StateMachine();
-    const answers = [];
+    const responses = [];
     apply(machine, 1, { commands: [clock('run'), set('a', 1), set('b', 'x')] });
     machine.budget.left = steps;
-    machine.apply(payloadOf([{ commands }]), { index: 2, term: 1 }, (bytes) => answers.push(bytes));
+    machine.apply(payloadOf([{ commands }]), { index: 2, term: 1 }, (bytes) =>
+      responses.push(bytes),
+    );
     for (; machine.isBusy; machine.resume()) machine.budget.left = steps;
-    t.is(Buffer.from(answers[0]).readUInt32LE(4), commands.length);
+    t.is(Buffer.from(responses[0]).readUInt32LE(4), commands.length);
     machine.budget.left = Number.POSITIVE_INFINITY;
-    return [answers, snapshotOf(machine)];
+    return [responses, snapshotOf(machine)];
   };
 
   await fc.assert(

@@ -72,10 +72,10 @@ test('staged import parts survive a snapshot, and a newer import cancels an unfi
   apply(machine, 1, { commands: [...first.slice(0, 1), ...second.slice(0, 1)] });
 
   restore(heir, snapshotOf(machine));
-  const answers = apply(heir, 2, { commands: [...first.slice(1), ...second.slice(1)] });
+  const responses = apply(heir, 2, { commands: [...first.slice(1), ...second.slice(1)] });
 
   t.deepEqual(
-    answers.map(({ outcome }) => outcome),
+    responses.map(({ outcome }) => outcome),
     ['mismatch', 'mismatch', 'done', 'ok'],
   );
   t.deepEqual([...heir.entries()], [['from', 'second']]);
@@ -86,7 +86,7 @@ test('the staged parts of an abandoned import are discarded after its timeout', 
   const machine = new StateMachine();
   apply(machine, 1, { commands: steps.slice(0, 2) });
 
-  const [answer] = apply(machine, 2, { commands: steps.slice(2), timeMs: 1_001 });
+  const [response] = apply(machine, 2, { commands: steps.slice(2), timeMs: 1_001 });
 
-  t.is(answer?.outcome, 'mismatch');
+  t.is(response?.outcome, 'mismatch');
 });

@@ -15,11 +15,11 @@ import { EncodedValue, type Value } from '../../src/protocol/value.ts';
 import { MachineHost } from '../../src/state-machine/machine-host.ts';
 import { StateMachine } from '../../src/state-machine/state-machine.ts';
 import {
-  type Answer,
   apply,
   ask,
   type Batch,
   type Command,
+  type CommandResult,
   clock,
   get,
   payloadOf,
@@ -84,7 +84,7 @@ function withClient(journal: Machine = new Journal()): StateMachine {
   return machine;
 }
 
-const done = (index: number, result: Value): Answer => {
+const done = (index: number, result: Value): CommandResult => {
   return { outcome: 'done', index, revision: 1, result };
 };
 
@@ -116,15 +116,15 @@ test('whatever a state machine throws becomes the response to its command, on ev
   const replicas = [withClient(new Moody()), withClient(new Moody())];
   const commands = [command(0), command(1), set('k', 1), command(2), command(3), command('a')];
 
-  const [answers, others] = replicas.map((machine) => {
+  const [responses, others] = replicas.map((machine) => {
     return apply(machine, 2, { clientId: 1, firstSerial: 1, commands: [...commands, command(4)] });
   });
 
   t.deepEqual(
-    answers?.map(({ result }) => result),
+    responses?.map(({ result }) => result),
     ['no', 'too far', undefined, 'a text', 'undefined', 1, '[object Object]'],
   );
-  t.deepEqual(others, answers);
+  t.deepEqual(others, responses);
   t.is(replicas[0]?.digest(), replicas[1]?.digest());
   t.is(replicas[0]?.entries().get('k'), 1, 'the rest of the batch was done');
 });
@@ -138,8 +138,8 @@ test('the stack of a thrown error is sent to the client, but affects neither the
     const machine = withClient(journal);
     const payload = payloadOf([{ ...by(1), commands: [{ ...command(0), args: [64] }] }]);
     let sent: Buffer;
-    machine.apply(payload, { index: 2, term: 1 }, (answer) => {
-      sent = Buffer.from(machine.withDiagnostics(answer));
+    machine.apply(payload, { index: 2, term: 1 }, (response) => {
+      sent = Buffer.from(machine.withDiagnostics(response));
     });
     t.true(sent.includes(path));
     return [machine.digest(), snapshotOf(machine), sent.length];
@@ -170,10 +170,10 @@ test('long results and commands with an idempotency key are supported in data fo
 });
 
 test('a thrown value is reported in at most 1,000 characters', (t) => {
-  const [answer] = apply(withClient(), 2, by(1, 'throw'));
+  const [response] = apply(withClient(), 2, by(1, 'throw'));
 
-  t.regex(String(answer?.result), /^at 0: x+$/);
-  t.is(String(answer?.result).length, 1000);
+  t.regex(String(response?.result), /^at 0: x+$/);
+  t.is(String(response?.result).length, 1000);
 });
 
 test('a result is kept until the client acknowledges it, and is then discarded', (t) => {
@@ -185,7 +185,7 @@ test('a result is kept until the client acknowledges it, and is then discarded',
 
   t.deepEqual(
     repeated.map(({ outcome }) => outcome),
-    ['answered-long-ago', 'answered-long-ago'],
+    ['responded-long-ago', 'responded-long-ago'],
   );
   t.true(snapshotOf(machine).length < full);
 });
@@ -235,10 +235,10 @@ test('several state machines and the key-value store share one log, and each rec
   const machine = storeWith({ jobs, users });
   const commands = [command('j', 'jobs'), set('k', 1), command('u', 'users'), command('x', 'none')];
 
-  const answers = apply(machine, 1, { commands });
+  const responses = apply(machine, 1, { commands });
 
   t.deepEqual(
-    answers.map(({ outcome }) => outcome),
+    responses.map(({ outcome }) => outcome),
     ['done', 'ok', 'done', 'refused'],
   );
   t.deepEqual([jobs.commands, users.commands], [['j'], ['u']]);
@@ -391,11 +391,11 @@ soak('encoding a huge result stops early, and the error states the size limit fo
   const result = Array(200).fill('x'.repeat(2 ** 20));
   const machines = new Map([['', new MachineHost({ apply: () => result })]]);
 
-  const [answer] = apply(new StateMachine({}, { machines }), 1, {
+  const [response] = apply(new StateMachine({}, { machines }), 1, {
     commands: [{ kind: 'command', key: '', value: 1 }],
   });
 
-  t.regex(String(answer.result), /at least 1\d{7} encoded bytes; at most 4096 are sent/);
+  t.regex(String(response.result), /at least 1\d{7} encoded bytes; at most 4096 are sent/);
 });
 
 test('a thrown value that cannot be converted to a string does not crash the node', (t) => {

@@ -7,7 +7,7 @@ import test from 'ava';
 import * as fc from 'fast-check';
 import { bytesOf, type StateSnapshot } from '../../src/protocol/snapshot-format.ts';
 import { StateMachine } from '../../src/state-machine/state-machine.ts';
-import { type Answer, applyEach, ask, type Batch, payloadOf } from '../protocol/batches.ts';
+import { applyEach, ask, type Batch, type CommandResult, payloadOf } from '../protocol/batches.ts';
 import { restore, snapshotOf } from '../protocol/snapshots.ts';
 import { changesAfter } from '../replica/watcher.ts';
 import { withErrorInReport } from '../support/property-report.ts';
@@ -25,23 +25,27 @@ const limits = { keysMax: 4, sessionsMax: 3, serialWindowMax: 4, sessionTtlMs: 1
 function play(
   log: readonly Entry[],
   model: StoreModel,
-  visit: (batches: Batch[], at: { index: number; term: number }, answers: Answer[]) => void,
+  visit: (
+    batches: Batch[],
+    at: { index: number; term: number },
+    responses: CommandResult[],
+  ) => void,
 ): void {
   let term = 0;
   const sent = new Map<string, Batch['commands']>();
   for (const [i, { batches, isNewTerm }] of log.entries()) {
     if (isNewTerm) term += 1;
-    const answers: Answer[] = [];
+    const responses: CommandResult[] = [];
     const written = batches.map((batch) => {
       const { clientId, firstSerial } = batch;
       const name = clientId === 0 ? '' : `${clientId} ${firstSerial}`;
       const commands = sent.get(name) ?? asWritten(batch.commands, model);
       if (name !== '') sent.set(name, commands);
       const own = { ...batch, commands };
-      answers.push(...model.apply(own, i + 1, term));
+      responses.push(...model.apply(own, i + 1, term));
       return own;
     });
-    visit(written, { index: i + 1, term }, answers);
+    visit(written, { index: i + 1, term }, responses);
   }
 }
 
@@ -49,8 +53,8 @@ test('any log gives the same responses and state as a plain map that deduplicate
   const property = fc.property(logs, (log) => {
     const machine = new StateMachine(limits);
     const model = new StoreModel(limits);
-    play(log, model, (batches, at, answers) => {
-      assert.deepStrictEqual(applyEach(machine, at, ...batches).flat(), answers);
+    play(log, model, (batches, at, responses) => {
+      assert.deepStrictEqual(applyEach(machine, at, ...batches).flat(), responses);
 
       const values = [...model.present].map(([key, { value }]) => [key, value] as const);
       assert.deepEqual(machine.entries(), new Map(values));
@@ -114,7 +118,7 @@ test('gets, range reads and watches match the model at every revision since the 
 test('replicas have the same state at every index, even if one produces no responses or is restored from snapshots (pitfalls 25, 34) @slow', async (t) => {
   const moments = fc.array(fc.boolean(), { maxLength: 30, size: 'max' });
   const property = fc.property(logs, moments, fc.array(question), (log, when, asked) => {
-    const answering = new StateMachine(limits);
+    const responding = new StateMachine(limits);
     const silent = new StateMachine(limits);
     let restarting = new StateMachine(limits);
     /** These snapshots are read only after the whole log has been applied. */
@@ -125,15 +129,15 @@ test('replicas have the same state at every index, even if one produces no respo
         const snapshot = snapshotOf(restarting);
         restarting = new StateMachine(limits);
         restore(restarting, snapshot);
-        snapshots.push([answering.snapshot(), snapshot]);
+        snapshots.push([responding.snapshot(), snapshot]);
       }
       const payload = payloadOf(batches);
       for (const machine of [silent, restarting]) machine.apply(payload, at);
-      answering.apply(payload, at, () => {});
+      responding.apply(payload, at, () => {});
 
-      assert.equal(silent.digest(), answering.digest());
-      assert.equal(restarting.digest(), answering.digest());
-      assert.deepEqual(snapshotOf(restarting), snapshotOf(answering));
+      assert.equal(silent.digest(), responding.digest());
+      assert.equal(restarting.digest(), responding.digest());
+      assert.deepEqual(snapshotOf(restarting), snapshotOf(responding));
     });
     for (const each of asked) readsAsModel(restarting, model, each);
     for (const [snapshot, expected] of snapshots) assert.deepEqual(bytesOf(snapshot), expected);

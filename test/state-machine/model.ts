@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { StoreOptions } from '../../src/replica/boot.ts';
-import type { Answer, Batch, Command } from '../protocol/batches.ts';
+import type { Batch, Command, CommandResult } from '../protocol/batches.ts';
 import { LeaseModel } from './lease-model.ts';
 
 /** An entry as clients see it. */
@@ -22,14 +22,14 @@ type Limits = Required<
   Pick<StoreOptions, 'keysMax' | 'sessionsMax' | 'serialWindowMax' | 'sessionTtlMs'>
 >;
 type State = ReadonlyMap<string, Row>;
-type Done = Pick<Answer, 'outcome' | 'result'>;
+type Done = Pick<CommandResult, 'outcome' | 'result'>;
 
 interface Client {
   usedAtMs: number;
   floor: number;
   highest: number;
   /** By the first serial number of each batch. */
-  readonly answers: Map<number, readonly Answer[]>;
+  readonly responses: Map<number, readonly CommandResult[]>;
 }
 
 const nothing: Done = { outcome: 'absent' };
@@ -63,22 +63,22 @@ export class StoreModel {
     return this.states.get(this.revision) ?? new Map();
   }
 
-  apply(batch: Batch, index: number, term: number): readonly Answer[] {
+  apply(batch: Batch, index: number, term: number): readonly CommandResult[] {
     const { leases } = this;
     leases.nowMs = Math.max(leases.nowMs, batch.timeMs ?? 0);
     if (term > this.#term) leases.renewAll();
     this.#term = term;
     for (let id = leases.due(); id !== undefined; id = leases.due()) this.#do(() => this.#end(id));
     const { clientId = 0, firstSerial = 0, commands } = batch;
-    if (clientId === 0) return this.#answers(batch, index);
+    if (clientId === 0) return this.#responses(batch, index);
     const client = this.#open(clientId, batch);
-    const all = (outcome: string): Answer[] =>
+    const all = (outcome: string): CommandResult[] =>
       commands.map(() => ({ outcome, index, revision: this.revision }));
     if (client === undefined) return all('session-expired');
-    if (firstSerial < client.floor) return all('answered-long-ago');
-    const answers = client.answers.get(firstSerial) ?? this.#answers(batch, index);
-    if (commands.length > 0) client.answers.set(firstSerial, answers);
-    return answers;
+    if (firstSerial < client.floor) return all('responded-long-ago');
+    const responses = client.responses.get(firstSerial) ?? this.#responses(batch, index);
+    if (commands.length > 0) client.responses.set(firstSerial, responses);
+    return responses;
   }
 
   #open(
@@ -100,7 +100,7 @@ export class StoreModel {
   #register(): Done {
     this.#forget(this.#limits.sessionsMax - 1);
     this.#lastClientId += 1;
-    const client = { usedAtMs: this.leases.nowMs, floor: 1, highest: 0, answers: new Map() };
+    const client = { usedAtMs: this.leases.nowMs, floor: 1, highest: 0, responses: new Map() };
     this.clients.set(this.#lastClientId, client);
     return { outcome: 'registered', result: [this.#lastClientId, 0] };
   }
@@ -112,7 +112,7 @@ export class StoreModel {
     }
   }
 
-  #answers({ clientId = 0, commands }: Batch, index: number): Answer[] {
+  #responses({ clientId = 0, commands }: Batch, index: number): CommandResult[] {
     const isAtomic = commands[0]?.kind === 'atomic';
     if (isAtomic) return this.#doTogether(commands.slice(1)).map((done) => this.#said(done, index));
     return commands.map((command) => {
@@ -124,7 +124,7 @@ export class StoreModel {
     });
   }
 
-  #said(done: Done, index: number): Answer {
+  #said(done: Done, index: number): CommandResult {
     return { outcome: done.outcome, index, revision: this.revision, ...resultOf(done) };
   }
 

@@ -53,8 +53,8 @@ function refusal({ records, rules }: { records: number; rules: number }): string
   );
   apply(machine, 1, { commands: [settings] }, { commands: sets });
   const reader = new ResponseReader();
-  machine.apply(payloadOf([{ commands: [set('new', 1)] }]), { index: 2, term: 1 }, (answer) =>
-    reader.reset({ bytes: Buffer.from(answer), start: 0, end: answer.length }),
+  machine.apply(payloadOf([{ commands: [set('new', 1)] }]), { index: 2, term: 1 }, (response) =>
+    reader.reset({ bytes: Buffer.from(response), start: 0, end: response.length }),
   );
   reader.next();
   return storeFull(reader.bytes.subarray(reader.valueStart, reader.valueEnd)).message;

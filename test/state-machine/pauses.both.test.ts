@@ -30,16 +30,16 @@ function applySlowly(
   batches: readonly Batch[],
   afterTurn: () => void = () => undefined,
 ): Buffer[] {
-  const answers: Buffer[] = [];
+  const responses: Buffer[] = [];
   const payload = payloadOf(batches);
   machine.budget.left = steps;
-  machine.apply(payload, { index, term }, (answer) => answers.push(Buffer.from(answer)));
+  machine.apply(payload, { index, term }, (response) => responses.push(Buffer.from(response)));
   payload.bytes.fill(0xff);
   for (afterTurn(); machine.isBusy; afterTurn()) {
     machine.budget.left = steps;
     machine.resume();
   }
-  return answers;
+  return responses;
 }
 
 function importOf(commands: readonly Command[]): Command[] {
@@ -130,7 +130,7 @@ soak(
       firstSerial: at + 1,
       commands: [set('k', at)],
     }));
-    const answers = apply(machine, 2, ...writes);
+    const responses = apply(machine, 2, ...writes);
     const snapshot = machine.snapshot();
     for (let piece = snapshot.next(); piece; piece = snapshot.next()) {
       if (Buffer.from(piece).includes('import')) t.true(piece.length < 2 ** 15);
@@ -140,7 +140,7 @@ soak(
     restore(copy, snapshotOf(machine));
 
     t.is(copy.digest(), machine.digest());
-    t.deepEqual(apply(copy, 3, ...writes), answers);
+    t.deepEqual(apply(copy, 3, ...writes), responses);
   },
 );
 

@@ -24,11 +24,11 @@ test('the fast and general paths of set give the same responses and state, even 
         return set(key, 'v'.repeat(length), kind === 'ttl' ? [anyRevision, 0, 1_000] : args);
       });
       apply(machine, 1, { commands: [{ kind: 'limit', key: '', args: [bytesMax] }] });
-      return { answers: apply(machine, 2, { commands }), snapshot: snapshotOf(machine) };
+      return { responses: apply(machine, 2, { commands }), snapshot: snapshotOf(machine) };
     });
 
     assert.deepEqual(plain, checked);
-    for (const { outcome } of plain?.answers ?? []) outcomes.add(outcome);
+    for (const { outcome } of plain?.responses ?? []) outcomes.add(outcome);
   });
 
   await fc.assert(property, { numRuns: 30, seed: 1, ...withErrorInReport });

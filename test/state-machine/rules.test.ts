@@ -19,7 +19,7 @@ import { apply, type Command, clock, del, move, payloadOf, set } from '../protoc
 
 const limits = { sessionsMax: 3, serialWindowMax: 4, sessionTtlMs: 400, keysMax: 6 };
 /** Computed by release 0.2.0. */
-const answersOfFormat3 = 'd8ae2671a3e3d0ed537830b4ef13cfd63689d4640d35a6778c3b561e1867c8eb';
+const responsesOfFormat3 = 'd8ae2671a3e3d0ed537830b4ef13cfd63689d4640d35a6778c3b561e1867c8eb';
 
 function commandsOf(prng: Prng): Command[] {
   const [key, ms, small] = [`k${prng.int(1, 8)}`, prng.int(1, 300), prng.int(1, 3)];
@@ -61,7 +61,7 @@ function laterCommandsOf(prng: Prng): Command[] {
   return prng.pick([parts, [atomic, set(`k${small}`, ms), ...parts], commandsOf(prng)]);
 }
 
-function answersOf(machine: StateMachine, settings?: object, draw = commandsOf): string {
+function responsesOf(machine: StateMachine, settings?: object, draw = commandsOf): string {
   const prng = new Prng(1);
   const hash = createHash('sha256');
   for (let index = 1; index <= 2_000; index += 1) {
@@ -75,40 +75,40 @@ function answersOf(machine: StateMachine, settings?: object, draw = commandsOf):
     }
     if (index === 1) batch = { commands: [{ ...clock('run'), value: settings }] };
     const payload = payloadOf([{ ...batch, timeMs: 5 * index }]);
-    machine.apply(payload, { index, term: 1 }, (answer) => hash.update(answer));
+    machine.apply(payload, { index, term: 1 }, (response) => hash.update(response));
   }
   return hash.update(JSON.stringify([...machine.entries()])).digest('hex');
 }
 
 test('a log in data format 3 gives the same responses as in release 0.2.0', (t) => {
-  t.is(answersOf(new StateMachine(limits)), answersOfFormat3);
+  t.is(responsesOf(new StateMachine(limits)), responsesOfFormat3);
 });
 
 test("a log in data format 4 gives the same responses, whatever the state machine's initial limits", (t) => {
   for (const initial of [{}, { sessionsMax: 1, sessionTtlMs: 1, keysMax: 1 }]) {
     t.is(
-      answersOf(new StateMachine(initial), { ...limits, rules: 4, machines: [] }),
-      answersOfFormat3,
+      responsesOf(new StateMachine(initial), { ...limits, rules: 4, machines: [] }),
+      responsesOfFormat3,
     );
   }
 });
 
 /** Computed by the release of `replayFormat`, from a log that the release of `format` has written. */
 const replays = [
-  { format: 3, replayFormat: 3, answers: '1f9bc99836ef4260' },
-  { format: 3, replayFormat: 4, answers: '4aa0305145346903' },
-  { format: 4, replayFormat: 4, answers: '4aa0305145346903' },
-  { format: 3, replayFormat: 5, answers: '32b1cc6705366956' },
-  { format: 4, replayFormat: 5, answers: '32b1cc6705366956' },
-  { format: 5, replayFormat: 5, answers: '32b1cc6705366956' },
+  { format: 3, replayFormat: 3, responses: '1f9bc99836ef4260' },
+  { format: 3, replayFormat: 4, responses: '4aa0305145346903' },
+  { format: 4, replayFormat: 4, responses: '4aa0305145346903' },
+  { format: 3, replayFormat: 5, responses: '32b1cc6705366956' },
+  { format: 4, replayFormat: 5, responses: '32b1cc6705366956' },
+  { format: 5, replayFormat: 5, responses: '32b1cc6705366956' },
 ];
 
-for (const { format, replayFormat, answers } of replays) {
+for (const { format, replayFormat, responses } of replays) {
   test(`newer commands in a format ${format} log give the same responses as in the release that used format ${replayFormat}`, (t) => {
     const settings = format === 3 ? undefined : { ...limits, rules: format, machines: [] };
     const machine = new StateMachine(limits, { replayFormat });
 
-    t.is(answersOf(machine, settings, laterCommandsOf).slice(0, 16), answers);
+    t.is(responsesOf(machine, settings, laterCommandsOf).slice(0, 16), responses);
   });
 }
 
@@ -131,7 +131,7 @@ test('a log in data format 6 defers the same batches as in release 0.5.0', (t) =
     const commands = [...laterCommandsOf(prng), ...commandsOf(prng)];
     const payload = payloadOf([{ ...stamp, commands, timeMs: 5 * index }]);
     payload.bytes[firstFlagsOffset] |= commandFlag.mayDefer;
-    machine.apply(payload, { index, term: 1 }, (answer) => hash.update(answer));
+    machine.apply(payload, { index, term: 1 }, (response) => hash.update(response));
   }
 
   t.is(hash.digest('hex').slice(0, 16), 'ff530b267a1825cb', 'computed by release 0.5.0');

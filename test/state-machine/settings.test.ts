@@ -28,10 +28,10 @@ test('a restored state machine uses the settings in the snapshot, not its own op
   const copy = new StateMachine({ sessionsMax: 9, keysMax: 9 });
 
   restore(copy, snapshotOf(machine));
-  const answers = apply(copy, 2, { commands: [register, register, set('a', 1), set('b', 1)] });
+  const responses = apply(copy, 2, { commands: [register, register, set('a', 1), set('b', 1)] });
 
   t.is(copy.sessionCount, 1);
-  t.is(answers[3].outcome, 'full');
+  t.is(responses[3].outcome, 'full');
 });
 
 test('lowering sessionsMax evicts the excess sessions over several loop iterations', (t) => {

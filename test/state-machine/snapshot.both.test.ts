@@ -61,7 +61,7 @@ test('a cached response does not depend on how much history the replica has reta
   const machines = [new StateMachine(), new StateMachine()];
   const compact = (revision: number) => ({ kind: 'compact', key: '', args: [revision] }) as const;
 
-  const answers = machines.map((machine, at) => {
+  const responses = machines.map((machine, at) => {
     apply(machine, 1, { commands: [register] });
     // One of them keeps its history, because it is taking a snapshot.
     if (at === 1) machine.snapshot();
@@ -72,8 +72,8 @@ test('a cached response does not depend on how much history the replica has reta
     return apply(machine, 100, { clientId: 1, firstSerial: 1, commands });
   });
 
-  t.deepEqual(answers[0]?.[1]?.result, [3]);
-  t.deepEqual(answers[1], answers[0]);
+  t.deepEqual(responses[0]?.[1]?.result, [3]);
+  t.deepEqual(responses[1], responses[0]);
   t.is(machines[1]?.digest(), machines[0]?.digest());
 });
 

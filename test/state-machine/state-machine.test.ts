@@ -71,7 +71,7 @@ test('a write is applied once, and not at all if its session is unknown or expir
   t.deepEqual(apply(machine, 4, ofClient(1, 1, 2)), first);
   t.deepEqual(contents(machine), { k: 1 });
   t.deepEqual(outcomes(machine, 5, ofClient(1, 3, 3, 3)), ['ok']);
-  t.deepEqual(outcomes(machine, 6, ofClient(1, 2, 4)), ['answered-long-ago']);
+  t.deepEqual(outcomes(machine, 6, ofClient(1, 2, 4)), ['responded-long-ago']);
   t.deepEqual(contents(machine), { k: 3 });
   apply(machine, 7, { commands: [register, register] });
   t.deepEqual(outcomes(machine, 8, ofClient(1, 4, 5)), ['session-expired']);
@@ -92,10 +92,10 @@ test('two clients that use the same serial number are not mistaken for retries o
 test('clients that register in one entry get different ids', (t) => {
   const machine = new StateMachine();
 
-  const answers = apply(machine, 7, { commands: [register] }, { commands: [register, register] });
+  const responses = apply(machine, 7, { commands: [register] }, { commands: [register, register] });
 
   t.deepEqual(
-    answers.map(({ result }) => result),
+    responses.map(({ result }) => result),
     [
       [1, 0],
       [2, 0],
@@ -103,7 +103,7 @@ test('clients that register in one entry get different ids', (t) => {
     ],
   );
   t.deepEqual(
-    answers.map(({ index }) => index),
+    responses.map(({ index }) => index),
     [7, 7, 7],
   );
 });
@@ -209,11 +209,11 @@ test('100 conditional writes that are retried over a lossy link are each applied
     const write: Batch = { clientId: 1, firstSerial: version, commands: [put] };
     for (let isKnown = false; !isKnown;) {
       if (isLost()) continue;
-      const [answer] = apply(machine, ++index, write);
-      t.is(answer?.outcome, 'ok');
+      const [response] = apply(machine, ++index, write);
+      t.is(response?.outcome, 'ok');
       isKnown = !isLost();
       if (!isKnown) unknown++;
-      else applied.push(answer?.index);
+      else applied.push(response?.index);
     }
   }
 
@@ -225,7 +225,7 @@ test('100 conditional writes that are retried over a lossy link are each applied
 test('each batch in an entry gets the outcomes of its own commands', (t) => {
   const machine = withClient();
 
-  const answers = applyEach(
+  const responses = applyEach(
     machine,
     { index: 2, term: 1 },
     { commands: [set('a', 1), del('nothing')] },
@@ -234,7 +234,7 @@ test('each batch in an entry gets the outcomes of its own commands', (t) => {
   );
 
   t.deepEqual(
-    answers.map((batch) => batch.map(({ outcome }) => outcome)),
+    responses.map((batch) => batch.map(({ outcome }) => outcome)),
     [['ok', 'absent'], ['session-expired'], ['ok']],
   );
 });
@@ -351,9 +351,9 @@ test('100,000 commands in one batch are applied once and get a compact response 
   const entry: ByteRange = { bytes, start: 0, end };
 
   const sizes: number[] = [];
-  const answered = (answer: Uint8Array): unknown => sizes.push(answer.length);
-  machine.apply(entry, { index: 2, term: 1 }, answered);
-  machine.apply(entry, { index: 3, term: 1 }, answered);
+  const responded = (response: Uint8Array): unknown => sizes.push(response.length);
+  machine.apply(entry, { index: 2, term: 1 }, responded);
+  machine.apply(entry, { index: 3, term: 1 }, responded);
 
   t.deepEqual([machine.size, machine.revision], [count, count + 1]);
   t.deepEqual(sizes, [24, 24]);
@@ -375,10 +375,10 @@ test('write commands in a read batch are rejected and change nothing', (t) => {
   apply(machine, 1, { commands: [set('a', 1)] });
   const before = machine.digest();
 
-  const answers = ask(machine, 1, set('a', 2), del('a'), register);
+  const responses = ask(machine, 1, set('a', 2), del('a'), register);
 
   t.deepEqual(
-    answers.map(({ outcome }) => outcome),
+    responses.map(({ outcome }) => outcome),
     ['refused', 'refused', 'refused'],
   );
   t.throws(() => machine.query(payloadOf([]), 1));

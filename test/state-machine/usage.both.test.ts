@@ -30,11 +30,14 @@ class Filled {
   write(bytesMax = this.machine.byteLength) {
     this.run(1, () => ({ kind: 'limit', key: '', args: [bytesMax] }));
     const payload = payloadOf([{ commands: [set('new', 'x'.repeat(1_000))] }]);
-    const answers = {};
+    const responses = {};
     this.machine.apply(payload, { index: ++this.#index, term: 1 }, (kept) => {
-      Object.assign(answers, { kept: Buffer.from(kept), sent: this.machine.withDiagnostics(kept) });
+      Object.assign(responses, {
+        kept: Buffer.from(kept),
+        sent: this.machine.withDiagnostics(kept),
+      });
     });
-    return answers;
+    return responses;
   }
 
   note(bytesMax?: number): string {

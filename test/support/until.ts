@@ -14,8 +14,8 @@ const roundsMax = 20;
 export async function until<T>(condition: () => T | Promise<T>): Promise<T> {
   const endMs = performance.now() + waitMsMax;
   for (let round = 0; ; round += 1) {
-    const answer = await condition();
-    if (answer) return answer;
+    const response = await condition();
+    if (response) return response;
     if (performance.now() > endMs) throw new Error(`this never became true: ${condition}`);
     await (round < roundsMax ? setImmediate() : setTimeout(1));
   }

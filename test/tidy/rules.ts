@@ -87,6 +87,12 @@ export const noPromise: Rule = forbids(
   'no message may come in between a check and the write that it guards; return a value',
 );
 
+/** The exceptions are public names. */
+export const oneWordForResponse: Rule = forbids(
+  /\b(?!(?:AnswerTo|answersWaiting|answersDropped|loseReply)\b)\w*(?:[Aa]nswer|[Rr]epl(?:y|ie))\w*/,
+  "call it a 'response', or use the verb 'respond'",
+);
+
 /** A reader learns the job of a file from its first lines. */
 export const beginsWithComment: Rule = ({ path, text }) =>
   /^(?:#!.*\n)?\/[/*]/.test(text) ? [] : [`${path}:1: begin with a comment that says its job`];

@@ -34,6 +34,25 @@ const ownChance = [
   'src/features/shared/ambient.ts',
 ];
 
+/** The files that use a public, stored or transmitted field named `answer` or `answers`. */
+const answerFields = [
+  // `Delivered.answer` of balsa/actor
+  'src/actor/messages/message-actor.ts',
+  'src/actor/messages/messenger.ts',
+  'src/cluster/operators/operator-sessions.ts',
+  'src/replica/node/node-calls.ts',
+  // `details.answer` of an error from etcd
+  'src/base/errors.ts',
+  'src/etcd/failure.ts',
+  // The sessions in a snapshot
+  'src/state-machine/digest/state-digest.ts',
+  'src/state-machine/sessions/session-table.ts',
+  'src/state-machine/sessions/session.ts',
+  // The dashboard's `POST /store`
+  'src/lab/live/store/store-view.ts',
+  'src/lab/recording/store-view.ts',
+];
+
 /** Simulators that only tests use. They must be as deterministic as those in src/. */
 const isTestSimulator = (path: string): boolean =>
   /^test\/lab\/sim\/(?:sharing|ownership|directories|system)\//.test(path);
@@ -109,6 +128,11 @@ const held: readonly Held[] = [
     title: 'every source file begins with a comment',
     rule: rules.beginsWithComment,
     where: isProduct,
+  },
+  {
+    title: 'identifiers say "response", not "answer" or "reply"',
+    rule: rules.oneWordForResponse,
+    where: (path) => path.startsWith('src/') && !answerFields.includes(path),
   },
   { title: 'no file or folder has a vague name', rule: rules.noVagueName, where: isProduct },
 ];
@@ -229,6 +253,11 @@ test('a file without a header comment, and a vague name such as utils, are repor
   for (const path of ['src/metadata.ts', 'src/data-directory.ts']) {
     t.is(count(rules.noVagueName, '', path), 0, path);
   }
+});
+
+test('"answer" and "reply" are reported in identifiers, except in public names', (t) => {
+  t.is(count(rules.oneWordForResponse, 'this.#replies.send(keptAnswer, onReply);'), 3);
+  t.is(count(rules.oneWordForResponse, `sim.loseReply('reply'); replay(replica); // answer`), 0);
 });
 
 test('parseSource() distinguishes code from comments, strings and regular expressions', (t) => {

@@ -31,8 +31,8 @@ async function show(
 async function run(page: Page, line: string): Promise<string> {
   await page.getByRole('textbox', { name: 'Command' }).fill(line);
   await page.keyboard.press('Enter');
-  const answer = page.locator('#answers .answer').last().filter({ hasNotText: /^…$/ });
-  return answer.evaluate(
+  const response = page.locator('#responses .response').last().filter({ hasNotText: /^…$/ });
+  return response.evaluate(
     (one) => `${one.classList.contains('refused') ? 'refused: ' : ''}${one.textContent}`,
   );
 }

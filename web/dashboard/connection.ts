@@ -6,7 +6,7 @@
 
 import type { Order, OrderResult } from '../../src/lab/recording/live.ts';
 import type { RecordedEvent } from '../../src/lab/recording/recording.ts';
-import type { Part, Reply, StoreQueries } from '../../src/lab/recording/store-view.ts';
+import type { Part, QueryResponse, StoreQueries } from '../../src/lab/recording/store-view.ts';
 
 export interface ConnectionListeners {
   /**
@@ -33,8 +33,11 @@ export class ServerConnection {
     return post<OrderResult>('order', order);
   }
 
-  query<Name extends Part>(part: Name, parameters: StoreQueries[Name]): Promise<Reply<Name>> {
-    return post<Reply<Name>>('store', { part, ...parameters });
+  query<Name extends Part>(
+    part: Name,
+    parameters: StoreQueries[Name],
+  ): Promise<QueryResponse<Name>> {
+    return post<QueryResponse<Name>>('store', { part, ...parameters });
   }
 
   close(): void {

@@ -85,7 +85,7 @@ function cardOf(
 ): HTMLElement {
   const card = make('div', '', `card is-${kind} is-${outcome ?? 'open'}`);
   if (isRepeat) card.classList.add('is-repeat');
-  const isCode = kind === 'call' || kind === 'answer';
+  const isCode = kind === 'call' || kind === 'response';
   card.append(make('b', lane, 'lane'), make(isCode ? 'code' : 'span', text));
   if (result !== undefined) card.append(make('code', `→ ${result}`, 'result'));
   if (note) card.append(make('small', note));

@@ -12,7 +12,7 @@ const transcriptMax = 100;
 export class Prompt {
   readonly #node = element<HTMLSelectElement>('node');
   readonly #line = element<HTMLInputElement>('line');
-  readonly #transcript = element('answers');
+  readonly #transcript = element('responses');
   readonly #history: string[] = [];
   #historyIndex = 0;
 
@@ -51,7 +51,7 @@ export class Prompt {
   async #run(line: string, order: (order: Order) => Promise<OrderResult>): Promise<void> {
     const node = this.#node.value;
     const request = make('div', `${node}> ${line}`);
-    const response = make('div', '…', 'answer');
+    const response = make('div', '…', 'response');
     this.#transcript.append(request, response);
     while (this.#transcript.childElementCount > 2 * transcriptMax)
       this.#transcript.firstChild?.remove();

@@ -115,7 +115,7 @@ function scenarioOptionsOf(options: ResolvedOptions): ScenarioOptions {
     ...raftOptionsOf(options),
     ...{ tickMs, entryBytesMax, logBytesMax, checkpointBytes, storeBytesMax, partialBytesMin },
     ...{ sessionsMax, requestTimeoutMs, corruptionCheckMs, forwardsMax, wakeMs },
-    ...{ controlBytes: linkBytes, bulkBytes: linkBytes, answerBytes: linkBytes },
+    ...{ controlBytes: linkBytes, bulkBytes: linkBytes, responseBytes: linkBytes },
     serialWindowMax: serialWindowOf(options),
     logEntriesMax: entriesMaxDefault,
     storeMemoryBytes: memoryBytesMax,

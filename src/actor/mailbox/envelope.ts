@@ -31,9 +31,9 @@ export const frameAlignment = 8;
 
 /**
  * The frame kinds reserved for `Messenger`. Behaviors can use kinds 0 to 239 for their own frames.
- * `answer` is the successful response to an `ask`, and `failure` is an error response.
+ * `response` carries the result of an `ask`, and `failure` carries its error.
  */
-export const messageKinds = { tell: 240, ask: 241, answer: 242, failure: 243 } as const;
+export const messageKinds = { tell: 240, ask: 241, response: 242, failure: 243 } as const;
 
 /**
  * Marks the copy of a routed frame that settles it, meaning that its delivery or loss decrements

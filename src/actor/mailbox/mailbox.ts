@@ -352,5 +352,5 @@ export class Mailbox {
 /** Whether the frame that starts at `word` is a response to `ask`. */
 function isResponse(words: Int32Array, word: number): boolean {
   const kind = (words[word + 4] ?? 0) & 0xff;
-  return kind === messageKinds.answer || kind === messageKinds.failure;
+  return kind === messageKinds.response || kind === messageKinds.failure;
 }

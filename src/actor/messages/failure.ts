@@ -27,10 +27,10 @@ export type Problem =
   | 'not-cloneable'
   | 'no-handlers'
   | 'backlog'
-  | 'answer-overflow'
-  | 'answer-too-large'
+  | 'response-overflow'
+  | 'response-too-large'
   | 'error-too-large'
-  | 'answer-not-cloneable'
+  | 'response-not-cloneable'
   | 'disconnected';
 
 const plainData =
@@ -74,14 +74,14 @@ const problems: Record<Problem, readonly [ErrorCode, FailedOutcome, string]> = {
     'The request was not handled because too many earlier responses from {actor} are waiting ' +
       'to be read. Await some requests before sending more.',
   ],
-  'answer-overflow': [
+  'response-overflow': [
     'RAFT_OVERLOADED',
     'unknown',
     'The handler of {actor} has run, but its response was discarded because too many earlier ' +
       'responses are waiting, and this thread did not read them for a second. Do not block the ' +
       'thread, or keep fewer requests with large responses in flight.',
   ],
-  'answer-too-large': [
+  'response-too-large': [
     'RAFT_VALUE_TOO_LARGE',
     'unknown',
     'The handler of {actor} has run, but its result is too large to send back. ' +
@@ -93,7 +93,7 @@ const problems: Record<Problem, readonly [ErrorCode, FailedOutcome, string]> = {
     'The handler of {actor} failed with an error that is too large to send back{why}. ' +
       `Throw a smaller error, or ${largerRing}`,
   ],
-  'answer-not-cloneable': [
+  'response-not-cloneable': [
     'RAFT_VALUE_NOT_CLONEABLE',
     'unknown',
     `The handler of {actor} has run, but its response cannot be cloned{why}. ${plainData}`,

@@ -72,11 +72,11 @@ function handle(handlers: Handlers, delivered: Delivered): Promise<void> | void 
     throw unknownKind(handlers, kind);
   }
   const result = handler(message, { sender: actorRef(sender), isAsked });
-  return isThenable(result) ? answerLater(result, answer) : answer(result);
+  return isThenable(result) ? respondLater(result, answer) : answer(result);
 }
 
-async function answerLater(result: unknown, answer: Delivered['answer']): Promise<void> {
-  answer(await result);
+async function respondLater(result: unknown, respond: Delivered['answer']): Promise<void> {
+  respond(await result);
 }
 
 function unknownKind(handlers: Handlers, kind: unknown): Error {

@@ -165,7 +165,7 @@ export class Messenger {
    * of a `RaftError` is `rejected` only if the handler did not run.
    *
    * - `RAFT_NODE_DOWN` as soon as the recipient is down, dies or is disconnected.
-   * - `RAFT_OVERLOADED` if its message buffer is full, too many requests are unanswered, or too
+   * - `RAFT_OVERLOADED` if its message buffer is full, too many requests await a response, or too
    *   many of its responses are waiting to be read.
    * - `RAFT_TIMEOUT` after `timeoutMs` (default 5,000).
    * - `RAFT_STOPPED` if the sender is disposed.
@@ -210,7 +210,7 @@ export class Messenger {
       case messageKinds.ask:
         this.#deliver(frame);
         return true;
-      case messageKinds.answer:
+      case messageKinds.response:
       case messageKinds.failure:
         this.#settle(frame);
         return true;
@@ -289,12 +289,12 @@ export class Messenger {
     const request = this.#pendingRequests.get(correlationId);
     if (request?.peer !== source) return;
     try {
-      if (kind === messageKinds.answer) request.wait.resolve(decode(frame));
+      if (kind === messageKinds.response) request.wait.resolve(decode(frame));
       else request.wait.reject(failureError(decode(frame) as Failure, source));
     } catch (error) {
       // Decoding can fail even though encoding succeeded. For example, a worker thread has a larger
       // stack, so it can encode more deeply nested values.
-      request.wait.reject(problemError('answer-not-cloneable', source, error));
+      request.wait.reject(problemError('response-not-cloneable', source, error));
     }
   }
 
@@ -326,7 +326,7 @@ export class Messenger {
       if (isAsked) outbox.fail(to, { kind, error: packThrown(error) });
     };
     const answer = (value: unknown): void => {
-      if (isAsked) outbox.answer(to, value);
+      if (isAsked) outbox.respond(to, value);
     };
     const fail = failAs('thrown');
     const onError = isAsked ? fail : crash;

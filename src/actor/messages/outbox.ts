@@ -57,7 +57,7 @@ const pollMs = 1;
 export const asksMax = 65_536;
 
 const refusal = serialize({ kind: 'backlog' } satisfies Failure);
-const overflow = serialize({ kind: 'answer-overflow' } satisfies Failure);
+const overflow = serialize({ kind: 'response-overflow' } satisfies Failure);
 
 export class Outbox {
   /** The number of responses that are waiting for space. */
@@ -75,15 +75,15 @@ export class Outbox {
     return (this.#queues.get(peer)?.bytes ?? 0) >= backlogBytesMax;
   }
 
-  answer(to: ReturnAddress, value: unknown): void {
+  respond(to: ReturnAddress, value: unknown): void {
     let body: Buffer;
     try {
       body = serialize(value);
     } catch (error) {
-      this.fail(to, { kind: 'answer-not-cloneable', error: summaryOf(packThrown(error)) });
+      this.fail(to, { kind: 'response-not-cloneable', error: summaryOf(packThrown(error)) });
       return;
     }
-    this.#post({ to, kind: messageKinds.answer, body });
+    this.#post({ to, kind: messageKinds.response, body });
   }
 
   fail(to: ReturnAddress, failure: Failure): void {
@@ -179,7 +179,7 @@ export class Outbox {
 
 /** Returns the failure to send instead of a response that is too large. */
 function smaller({ kind, body }: Response): Failure {
-  if (kind === messageKinds.answer) return { kind: 'answer-too-large' };
+  if (kind === messageKinds.response) return { kind: 'response-too-large' };
   const failure: Failure = deserialize(body);
   return failure.kind === 'thrown' || failure.kind === 'relayed'
     ? { kind: 'error-too-large', error: summaryOf(failure.error) }

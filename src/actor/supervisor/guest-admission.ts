@@ -43,7 +43,7 @@ export class GuestAdmission {
     this.#setup = setup;
   }
 
-  /** Handles a guest's request to join. Replies with the guest's record, or with an error. */
+  /** Handles a guest's request to join. Responds with the guest's record, or with an error. */
   admit(control: MessagePort, peers: readonly ActorId[], name?: string): void {
     const { hooks, space, topology, guests, assertOpen } = this.#setup;
     try {

@@ -56,7 +56,7 @@ interface Run {
   readonly name: string;
   readonly verdict: 'good' | 'bad' | 'open';
   readonly operations: number;
-  readonly answered: number;
+  readonly responded: number;
   readonly faults: number;
   /** The output of `balsa chaos`, if the verdict was not "linearizable". */
   readonly problem: string | undefined;
@@ -91,7 +91,7 @@ export async function correctness(context: ExperimentContext): Promise<Chapter> 
       faults[run.name as RunName],
       count(run.faults),
       count(run.operations),
-      count(run.answered),
+      count(run.responded),
       verdictMarkup(run.verdict, verdictTexts[run.verdict]),
     ]),
   });
@@ -150,7 +150,7 @@ async function runChaos(
   const operations = await readHistory(createReadStream(history));
   return {
     ...{ name, verdict, operations: operations.length },
-    answered: operations.filter(({ outcome }) => outcome !== 'info').length,
+    responded: operations.filter(({ outcome }) => outcome !== 'info').length,
     faults: (await readFaultsAndLeaders(history)).bands.length,
     problem: verdict === 'good' ? undefined : output,
   };

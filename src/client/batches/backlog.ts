@@ -21,9 +21,9 @@ export class Backlog {
   /** The run of the node that this backlog describes. A restart discards the node's work. */
   readonly incarnation: number;
   /** The number of the newest attempt that got a response. */
-  #answered = 0;
-  #answeredAtMs = Number.NEGATIVE_INFINITY;
-  /** The number of the newest abandoned attempt. The node is behind while it exceeds `#answered`. */
+  #responded = 0;
+  #respondedAtMs = Number.NEGATIVE_INFINITY;
+  /** The number of the newest abandoned attempt. The node is behind while it exceeds `#responded`. */
   #abandoned = 0;
   /** While the node is behind, the time at which the oldest abandoned attempt was sent. */
   #behindSinceMs = 0;
@@ -35,14 +35,14 @@ export class Backlog {
 
   /** Records a response or a rejection, even if nobody is waiting for it. */
   recordResponse(attempt: number, nowMs: number): void {
-    if (attempt > this.#answered) this.#answered = attempt;
-    this.#answeredAtMs = nowMs;
+    if (attempt > this.#responded) this.#responded = attempt;
+    this.#respondedAtMs = nowMs;
   }
 
   /** Records that the client has stopped waiting for an attempt. */
   abandon(attempt: number, sentAtMs: number): void {
-    if (attempt <= this.#answered) return;
-    const isBehind = this.#abandoned > this.#answered;
+    if (attempt <= this.#responded) return;
+    const isBehind = this.#abandoned > this.#responded;
     this.#behindSinceMs = isBehind ? Math.min(this.#behindSinceMs, sentAtMs) : sentAtMs;
     this.#abandoned = Math.max(this.#abandoned, attempt);
   }
@@ -52,17 +52,17 @@ export class Backlog {
    * has already responded to a later one.
    */
   progressAtMs(attempt: number): number {
-    return attempt > this.#answered ? this.#answeredAtMs : Number.NEGATIVE_INFINITY;
+    return attempt > this.#responded ? this.#respondedAtMs : Number.NEGATIVE_INFINITY;
   }
 
   /** Whether only probes may be sent. */
   isCongested(nowMs: number, resendMs: number): boolean {
-    return this.#abandoned > this.#answered && nowMs - this.#behindSinceMs >= resendMs;
+    return this.#abandoned > this.#responded && nowMs - this.#behindSinceMs >= resendMs;
   }
 
   /** Whether the node has sent no response for `intervalMs`. */
   isSilent(nowMs: number, intervalMs: number): boolean {
-    return nowMs - this.#answeredAtMs >= intervalMs;
+    return nowMs - this.#respondedAtMs >= intervalMs;
   }
 
   /** Returns true at most once per `intervalMs`. The caller then sends a probe. */

@@ -81,7 +81,7 @@ export interface CommitCallState {
    * Handles every other case, given the outcomes of the commit's commands. Throws the error that
    * the call rejects with.
    */
-  resultOf(answers: readonly CommandResponse[]): WriteResult;
+  resultOf(responses: readonly CommandResponse[]): WriteResult;
   /**
    * Prepares for the cached response to an attempt that had other locks, and therefore a different
    * number of commands. Returns false if the commit cannot have that number.

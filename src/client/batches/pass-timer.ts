@@ -1,6 +1,6 @@
 /**
  * The single timer of the store client's request loop (`Requests`). It starts each _pass_, the
- * periodic check for expired deadlines, unanswered attempts and dead nodes. The timer fires once,
+ * periodic check for expired deadlines, overdue responses and dead nodes. The timer fires once,
  * and the loop sets it again for as long as calls are pending.
  */
 

@@ -5,7 +5,7 @@
  * when and where each batch is sent, and `ResponseHandler` handles the responses and rejections.
  *
  * All work happens at one of three points: in `submit`, in `turn` when frames have arrived, or in a
- * _pass_. A pass is a periodic check for expired deadlines, unanswered attempts and dead nodes. It
+ * _pass_. A pass is a periodic check for expired deadlines, overdue responses and dead nodes. It
  * runs from a single timer (`PassTimer`) that is set only while calls are pending, so the client
  * keeps the process alive exactly as long as it has work, and a call needs no timer of its own.
  *

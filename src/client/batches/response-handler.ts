@@ -64,8 +64,8 @@ export class ResponseHandler {
     if (batch === undefined) return;
     this.#loop.routing.recordContact(nodeId);
     try {
-      if (frame.kind === clientFrame.writeReply) this.#handleResponse(batch, frame);
-      else if (frame.kind === clientFrame.partOfReply) this.#handleResponsePart(batch, frame);
+      if (frame.kind === clientFrame.writeResponse) this.#handleResponse(batch, frame);
+      else if (frame.kind === clientFrame.partOfResponse) this.#handleResponsePart(batch, frame);
       else if (frame.kind === clientFrame.writePending) this.#sender.postponeResend(batch);
       else if (frame.kind === clientFrame.refusal) this.#handleRejection(batch, nodeId, frame);
     } catch (error) {
@@ -162,7 +162,7 @@ export class ResponseHandler {
     const isCurrent = correlationId === batch.delivery.requestId && batch.delivery.isSent;
     this.rejections += 1;
     this.#sender.recordRejection(batch, correlationId, reason);
-    if (reason === 'malformed' || reason === 'wrong-machine' || reason === 'answer-too-large') {
+    if (reason === 'malformed' || reason === 'wrong-machine' || reason === 'response-too-large') {
       this.#loop.fail(batch, permanentRejection(batch, reason));
       return;
     }

@@ -59,7 +59,7 @@ const nothing = Buffer.alloc(0);
 export interface WholeRead {
   readonly index: number;
   readonly revision: number;
-  readonly answers: readonly DecodedResponse[];
+  readonly responses: readonly DecodedResponse[];
 }
 
 /**
@@ -144,13 +144,13 @@ function settleSubmit(batch: Batch, at: number, reader: ResponseReader, revision
 function settleWriteCall(batch: Batch, at: number, reader: ResponseReader, revision: number): void {
   const commit = batch.commits?.[at];
   const response = new DecodedResponse(reader, revision);
-  const answers = [response];
+  const responses = [response];
   for (let left = (commit?.commands ?? 1) - 1; left > 0; left -= 1) {
     reader.next();
-    answers.push(new DecodedResponse(reader, revision));
+    responses.push(new DecodedResponse(reader, revision));
   }
   settle(batch, at, response, () => {
-    if (commit) return commit.resultOf(answers);
+    if (commit) return commit.resultOf(responses);
     if (batch.codes[at] === op.command) return submitResultOf(response);
     return batch.codes[at] === op.set
       ? { succeeded: true, revision, index: response.index }
@@ -180,9 +180,9 @@ export function settleReads(batch: Batch, reader: ResponseReader, codec: Codec):
   const isValid = count <= batch.commands && (count > 0 || batch.commands === 0);
   if (!isValid) throw permanentRejection(batch, 'malformed');
   if (batch.isWhole) {
-    const answers = reader.next() ? responsesOf(reader) : [];
+    const responses = reader.next() ? responsesOf(reader) : [];
     const { index, revision } = reader;
-    settle(batch, 0, answers[0], () => ({ index, revision, answers }) satisfies WholeRead);
+    settle(batch, 0, responses[0], () => ({ index, revision, responses }) satisfies WholeRead);
     return;
   }
   for (let at = 0; at < count; at += 1) {
@@ -212,13 +212,13 @@ function keyOfRead(batch: Batch, at: number): Uint8Array {
 
 /** Returns all outcomes of a response. `reader` must be positioned at the first one. */
 export function responsesOf(reader: ResponseReader): DecodedResponse[] {
-  const answers: DecodedResponse[] = [];
+  const responses: DecodedResponse[] = [];
   let { revision } = reader;
   do {
     if (takesRevision(reader.outcome)) revision += 1;
-    answers.push(new DecodedResponse(reader, revision));
+    responses.push(new DecodedResponse(reader, revision));
   } while (reader.next());
-  return answers;
+  return responses;
 }
 
 /**
@@ -264,7 +264,7 @@ function errorOf(batch: Batch, response: DecodedResponse): RaftError | undefined
   switch (code) {
     case outcome.full:
       return storeFull(bytes, response.note);
-    case outcome.answeredLongAgo:
+    case outcome.respondedLongAgo:
     case outcome.sessionExpired:
       return sessionExpired(batch);
     case outcome.refused:

@@ -69,7 +69,7 @@ export async function settleCall(sender: ClaimSender, batch: Batch, at: number):
   const first = firstCommandOf(batch, at);
   const response = responses[first] ?? responses[0];
   const code = response?.outcome;
-  if (code === outcome.sessionExpired || code === outcome.answeredLongAgo) {
+  if (code === outcome.sessionExpired || code === outcome.respondedLongAgo) {
     throw sessionExpired(batch);
   }
   // The response has no outcome for this call: the claim arrived first, the nodes deferred the

@@ -71,8 +71,8 @@ export class MessageReads {
     const read = await this.#request(call, call.revision, (batchOptions) =>
       this.#core.reads.addWhole<WholeRead>(batchOptions, encode),
     );
-    const isWhole = read.answers.length === list.length;
-    if (isWhole) return this.#valuesOf(read.answers, list, call.revision);
+    const isWhole = read.responses.length === list.length;
+    if (isWhole) return this.#valuesOf(read.responses, list, call.revision);
     // The values did not fit into one response, so read them in parts. `compact` ignores holds and
     // may remove the revision in between. In that case start over once, and finally request a
     // single large response.
@@ -155,8 +155,8 @@ export class MessageReads {
       const read = await this.#requestPart(call, revision, (batchOptions) =>
         this.#core.reads.addWhole<WholeRead>(batchOptions, encode),
       );
-      if (call.revision === 0 && read.answers[0]?.outcome === outcome.compacted) return undefined;
-      values.push(...this.#valuesOf(read.answers, keys, revision));
+      if (call.revision === 0 && read.responses[0]?.outcome === outcome.compacted) return undefined;
+      values.push(...this.#valuesOf(read.responses, keys, revision));
       revision ||= read.revision;
     }
     return values;
@@ -166,15 +166,15 @@ export class MessageReads {
    * Reads all values at the current revision. The leading `op.atomic` requests a single response.
    */
   async #getInOneResponse(list: readonly Key[], call: ReadCall & CallStart): Promise<unknown[]> {
-    const { answers } = await this.#core.reads.addWhole<WholeRead>(
+    const { responses } = await this.#core.reads.addWhole<WholeRead>(
       this.#optionsOf(call),
       (writer) => writer.add(op.atomic, '') && list.every((key) => writer.add(op.get, key)),
     );
-    return this.#valuesOf(answers.slice(1), list, 0);
+    return this.#valuesOf(responses.slice(1), list, 0);
   }
 
-  #valuesOf(answers: WholeRead['answers'], keys: readonly Key[], revision: number): unknown[] {
-    return answers.map((response, at) => {
+  #valuesOf(responses: WholeRead['responses'], keys: readonly Key[], revision: number): unknown[] {
+    return responses.map((response, at) => {
       throwIfRevisionUnavailable(response, revision);
       const { bytes } = response;
       if (response.outcome !== outcome.ok) return undefined;
@@ -216,7 +216,7 @@ export class MessageReads {
     const resend = (other?: Partial<ReadCall>): Promise<Read> =>
       send(this.#optionsOf({ ...call, ...other }));
     const read = await this.#request(call, revision, send);
-    const code = read instanceof DecodedResponse ? read.outcome : read.answers[0]?.outcome;
+    const code = read instanceof DecodedResponse ? read.outcome : read.responses[0]?.outcome;
     if (call.node !== undefined) return read;
     if (code === outcome.future && revision <= requests.newestRevision) {
       return await resend({ consistency: 'linearizable' });

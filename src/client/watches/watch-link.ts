@@ -201,7 +201,7 @@ export class WatchLink {
     const isServing = this.isServing && this.#opened.size === 0;
     if (isServing) this.lastStandbyId = Math.min(this.lastStandbyId, this.#lastId);
     const request = { isServing, wantsReport: this.#wantsReport, covered: this.#owner.floor };
-    this.#channel.post(encodeRequest({ ...request, closed, opened }), { wantsAnswer: true });
+    this.#channel.post(encodeRequest({ ...request, closed, opened }), { wantsResponse: true });
     this.#isFloorDue = false;
     this.#wantsReport = false;
     this.#recordRequest();

@@ -79,8 +79,8 @@ class SentCommand implements CommitCallState {
    * Handles a duplicate submission, or a command that made the state machine throw. All other
    * failures are generic errors, which are handled before this is called.
    */
-  resultOf(answers: readonly CommandResponse[]): CommandResponse & WriteResult {
-    const [whole, command, once] = answers as [CommandResponse, CommandResponse, CommandResponse];
+  resultOf(responses: readonly CommandResponse[]): CommandResponse & WriteResult {
+    const [whole, command, once] = responses as [CommandResponse, CommandResponse, CommandResponse];
     // `recorded` means that the state machine threw now. Otherwise this is a duplicate, and the
     // response contains the first call's record.
     if (whole.outcome === outcome.recorded) return { ...command, succeeded: false };

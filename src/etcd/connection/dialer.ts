@@ -46,20 +46,20 @@ export class Dialer implements ChannelSource {
 
   /** Throws `RAFT_INVALID_OPTION` if the credentials are unusable. */
   constructor(grpc: GrpcPackage, address: string, options: Omit<Target, 'address'>) {
-    const { credentials: given, httpProxy, answerBytesMax } = options;
+    const { credentials: given, httpProxy, responseBytesMax } = options;
     // grpc-js sends the host as the TLS server name (SNI), where newer Node.js versions reject an
     // IP address. Send a dummy name instead; `tlsOf` still checks the certificate against the host.
     const host = address.replace(/^\[|\]?:\d+$/g, '');
     const isIp = process.getBuiltinModule('node:net').isIP(host) > 0;
     const name = given && isIp ? { 'grpc.ssl_target_name_override': 'etcd.invalid' } : {};
     this.#grpc = grpc;
-    this.#target = { address, credentials: given, httpProxy, answerBytesMax };
+    this.#target = { address, credentials: given, httpProxy, responseBytesMax };
     this.#credentials = given ? tlsOf(grpc, host, given) : grpc.credentials.createInsecure();
     this.#options = {
       ...channelOptions,
       ...name,
       'grpc.enable_http_proxy': Number(httpProxy),
-      'grpc.max_receive_message_length': answerBytesMax ?? -1,
+      'grpc.max_receive_message_length': responseBytesMax ?? -1,
     };
     const variable = proxyVariables.find((one) => process.env[one]);
     this.#proxyUrl = httpProxy && variable ? process.env[variable] : undefined;

@@ -82,9 +82,9 @@ export class EtcdMember {
     this.address = address;
     this.#clock = clock;
     this.#dialer = environment.dialerOf(address, options);
-    const { answerBytesMax } = environment.limits;
+    const { responseBytesMax } = environment.limits;
     this.#dialPageChannel = () =>
-      environment.dialerOf(address, { ...options, answerBytesMax }).dial();
+      environment.dialerOf(address, { ...options, responseBytesMax }).dial();
     this.#client = this.#dialer.dial();
     this.#dialedAtMs = clock.nowMs();
     this.watches = new WatchPool(environment, this.#dialer);

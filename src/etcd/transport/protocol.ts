@@ -1,7 +1,7 @@
 /**
  * The messages between the etcd-backed store (`thread-channel.ts`) and the worker thread that holds
  * its gRPC connections while fake timers are installed (`channel-server.ts`). The store sends
- * `ChannelCommand` commands, and the worker replies with `ChannelEvent` messages.
+ * `ChannelCommand` commands, and the worker responds with `ChannelEvent` messages.
  */
 import type { ResolvedEtcdOptions } from '../options.ts';
 
@@ -12,7 +12,7 @@ export const asIs = (bytes: Buffer): Buffer => bytes;
 export interface Target extends Pick<ResolvedEtcdOptions, 'credentials' | 'httpProxy'> {
   readonly address: string;
   /** A larger response fails before its body is received. Default: no limit. */
-  readonly answerBytesMax?: number | undefined;
+  readonly responseBytesMax?: number | undefined;
 }
 
 /** A command for the worker thread. Channels and requests take their ids from the same sequence. */

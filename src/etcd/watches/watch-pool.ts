@@ -119,7 +119,7 @@ export class WatchPool {
 
 /**
  * Returns a stream's timeout in ticks. For a ping it doubles with each stalled ping, because the
- * reply may be queued behind a large response. While the stream is opening it grows slowly, because
+ * response may be queued behind a large response. While the stream is opening it grows slowly, because
  * nothing precedes the first response.
  */
 function timeoutTicksOf({ stalls, isOpening }: WatchStream): number {

@@ -40,7 +40,7 @@ const callsWithoutPeek = 256;
 const withEarlierWrites = new WeakSet<object>();
 
 /**
- * Looks for a key's earlier layouts with `peek`, which reads shared memory linearizably. The answer
+ * Looks for a key's earlier layouts with `peek`, which reads shared memory linearizably. The result
  * is never remembered, so an entry that Keyv 5 writes in another process is still found. One that
  * it writes just after the lookup is concurrent with the call, and counts as the later write.
  *

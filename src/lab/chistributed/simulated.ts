@@ -108,6 +108,6 @@ const options = {
   requestTimeoutMs: 2_500,
   controlBytes: 2 ** 16,
   bulkBytes: 2 ** 21,
-  answerBytes: 2 ** 16,
+  responseBytes: 2 ** 16,
   latencyMs: { minMs: 0.02, maxMs: 0.1 },
 } as const;

@@ -88,7 +88,7 @@ export class Caller {
       const done = await this.#execute(request, call, run);
       return onceKey === undefined
         ? done
-        : idempotentResultOf(request, { ...done.answer, isRepeat });
+        : idempotentResultOf(request, { ...done.response, isRepeat });
     } catch (error) {
       return failureOf(request, error, run);
     }
@@ -132,7 +132,7 @@ export class Caller {
     switch (op) {
       case 'get': {
         const read = request.peek ? store.peek(key) : await store.get(key, options);
-        return { answer: { type: 'ok', value: (read ?? null) as Json } };
+        return { response: { type: 'ok', value: (read ?? null) as Json } };
       }
       case 'set':
         return await this.#set(request, options);
@@ -146,41 +146,43 @@ export class Caller {
         return doneIf(await store.persist(key, options));
       case 'ttl': {
         const leftMs = (await store.ttl(key, options)) ?? null;
-        return { answer: { type: 'ok', value: leftMs === Number.POSITIVE_INFINITY ? -1 : leftMs } };
+        return {
+          response: { type: 'ok', value: leftMs === Number.POSITIVE_INFINITY ? -1 : leftMs },
+        };
       }
       case 'delete': {
         const result = await store.delete(key, options);
-        const { answer: response, index } = writeResultOf(result);
-        return { answer: { ...response, value: result.existed }, index };
+        const { response, index } = writeResultOf(result);
+        return { response: { ...response, value: result.existed }, index };
       }
       case 'increment':
         return {
-          answer: { type: 'ok', value: await store.increment(key, Number(value), options) },
+          response: { type: 'ok', value: await store.increment(key, Number(value), options) },
         };
       case 'entries': {
         const read = { ...options, ...(limit && { limit }), ...(reverse && { reverse }) };
         const entries: SeenEntry[] = [];
         for await (const entry of store.entries(range, read)) entries.push(seenEntry(entry));
-        return { answer: { type: 'ok', entries } };
+        return { response: { type: 'ok', entries } };
       }
       case 'count':
-        return { answer: { type: 'ok', value: await store.count(range, options) } };
+        return { response: { type: 'ok', value: await store.count(range, options) } };
       case 'transaction':
         return await transact(store, request, options, run);
       case 'watch':
-        return { answer: await this.#nextChanges(request, options) };
+        return { response: await this.#nextChanges(request, options) };
       case 'revoke':
         await this.#leases.get(key)?.close();
-        return { answer: { type: 'ok' } };
+        return { response: { type: 'ok' } };
       case 'lock': {
         const lock = await store.lock(key, options);
         this.#locks.set(`${key} ${lock.token}`, lock);
-        return { answer: { type: 'ok', value: lock.token } };
+        return { response: { type: 'ok', value: lock.token } };
       }
       case 'unlock':
         if (request.isForced) await store.breakLock(key, { ...options, token: Number(value) });
         else await this.#locks.get(`${key} ${value}`)?.release();
-        return { answer: { type: 'ok' } };
+        return { response: { type: 'ok' } };
     }
   }
 
@@ -190,7 +192,7 @@ export class Caller {
       return error;
     });
     // Whether or not the lease was created, the `set` was never sent, so it certainly failed.
-    if (isRaftError(expiry)) return { answer: { type: 'fail', error: expiry.code } };
+    if (isRaftError(expiry)) return { response: { type: 'fail', error: expiry.code } };
     const { key, value = null, ifPresent } = request;
     const all = { ...options, ...expiry, ...(ifPresent && { ifPresent }) };
     return writeResultOf(await this.#store.set(key, value, all));
@@ -252,14 +254,14 @@ function idempotentResultOf(
   response: OperationResponse,
 ): CallResult {
   const { revision: _revision, ...withoutRevision } = response;
-  if (response.type === 'fail') return { answer: withoutRevision };
+  if (response.type === 'fail') return { response: withoutRevision };
   const { results: _results, ...withoutResults } = response;
   const isRangeDelete = !isInteractive && steps.some((step) => 'range' in step);
-  return { answer: isRangeDelete && response.isRepeat ? withoutResults : response };
+  return { response: isRangeDelete && response.isRepeat ? withoutResults : response };
 }
 
 function doneIf(isDone: boolean): CallResult {
-  return { answer: isDone ? { type: 'ok' } : { type: 'fail', error: precondition } };
+  return { response: isDone ? { type: 'ok' } : { type: 'fail', error: precondition } };
 }
 
 function seenChange(change: Change): SeenEntry {
@@ -281,27 +283,27 @@ function failureOf(
   const onlyReads = reads.has(op) || steps?.every(isRead);
   // A transaction whose callback throws must write nothing, whatever outcome its error claims.
   const type = onlyReads || throws ? 'fail' : 'info';
-  if (error instanceof Interrupted) return { answer: { type, error: interrupted } };
+  if (error instanceof Interrupted) return { response: { type, error: interrupted } };
   if (!isRaftError(error)) throw error;
   const response = { type, error: error.code } as const;
-  if (onlyReads) return { answer: response };
+  if (onlyReads) return { response };
   if (request.isInteractive && error.details['option'] === 'keepTtl') {
-    return { answer: { type: 'fail', error: noTtl } };
+    return { response: { type: 'fail', error: noTtl } };
   }
   if (onceKey && error.code === 'RAFT_INVALID_OPTION') {
-    return { answer: { type: 'fail', error: keyUsed } };
+    return { response: { type: 'fail', error: keyUsed } };
   }
   if (error.details.outcome !== 'rejected') {
     // A duplicate request gets the result of the first one, regardless of what its own callback
     // read.
     const knownResults = onceKey ? undefined : results;
     return {
-      answer: response,
+      response,
       outcome: new UnknownOutcome(request, error, response, knownResults),
     };
   }
   // After a failed revoke or unlock, the client keeps trying until the lease is gone, so the
   // operation may still take effect.
   const isRelease = op === 'revoke' || op === 'unlock';
-  return { answer: { ...response, type: isRelease ? 'info' : 'fail' } };
+  return { response: { ...response, type: isRelease ? 'info' : 'fail' } };
 }

@@ -213,7 +213,7 @@ export class HistoryRecorder {
     }
     onEvent({ process, client, type: 'invoke', ...request, time: this.#time(Math.floor) });
     const { op, key } = request;
-    const { answer: response, outcome } = await caller.execute(
+    const { response, outcome } = await caller.execute(
       request,
       hasNoTimeout ? {} : { timeoutMs },
       earlyEnd,

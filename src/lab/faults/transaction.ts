@@ -54,7 +54,7 @@ export async function transact(
     run.results = found;
     return found;
   }, withFingerprint(options));
-  return { answer: { type: 'ok', results } };
+  return { response: { type: 'ok', results } };
 }
 
 /** A transaction's idempotency key needs a fingerprint, whether or not the request has one. */
@@ -77,7 +77,7 @@ function withoutCallback(
   if (steps.every(({ op }) => op === 'delete')) return remove(store, steps, options);
   if (steps.every(({ op }) => op === 'get')) {
     return store.getMany(keys, options).then((values) => {
-      return { answer: { type: 'ok', results: values.map((value) => (value ?? null) as Json) } };
+      return { response: { type: 'ok', results: values.map((value) => (value ?? null) as Json) } };
     });
   }
   if (steps.some(({ op }) => op === 'check')) return commit(store, steps, options);
@@ -101,12 +101,12 @@ async function remove(
   const keys = steps.flatMap((step) => ('key' in step ? step.key : []));
   const range = first && 'range' in first ? first.range : undefined;
   const result = await (range ? store.delete(range, options) : store.deleteMany(keys, options));
-  const { answer: response, index } = writeResultOf(result);
+  const { response, index } = writeResultOf(result);
   const { deleted } = result;
   // The store returns only a total, which reveals whether each key existed only if it is none or
   // all.
   const each = deleted === 0 || deleted >= keys.length ? deleted / keys.length : null;
-  return { answer: { ...response, results: range ? [deleted] : keys.map(() => each) }, index };
+  return { response: { ...response, results: range ? [deleted] : keys.map(() => each) }, index };
 }
 
 async function commit(

@@ -11,7 +11,7 @@ import type { OperationResponse } from './request.ts';
 
 /** The result of a store call, converted for the history. */
 export interface CallResult {
-  readonly answer: OperationResponse;
+  readonly response: OperationResponse;
   /** For a write, its index in the Raft log. */
   readonly index?: number;
 }
@@ -33,9 +33,9 @@ export function writeResultOf(
   result: WriteResult & { readonly entry?: StoreEntry },
 ): Required<CallResult> {
   const { succeeded, revision, index, entry } = result;
-  if (succeeded) return { answer: { type: 'ok', revision }, index };
+  if (succeeded) return { response: { type: 'ok', revision }, index };
   const entries = entry === undefined ? {} : { entries: [seenEntry(entry)] };
-  return { answer: { type: 'fail', error: precondition, revision, ...entries }, index };
+  return { response: { type: 'fail', error: precondition, revision, ...entries }, index };
 }
 
 /**

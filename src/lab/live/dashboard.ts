@@ -159,7 +159,7 @@ export async function servePage(cluster: LiveCluster, options: PageOptions): Pro
       return viewing;
     },
     carryOut: (order) => controls.execute(order),
-    answer: (query) => store.query(query),
+    respond: (query) => store.query(query),
   });
   if (isAlwaysRecording) broadcaster.start();
   const end = async (): Promise<void> => {

@@ -40,7 +40,7 @@ export interface ServerParts {
   /** Executes a command posted to `/order`. */
   readonly carryOut: (order: unknown) => Promise<OrderResult>;
   /** Responds to a query posted to `/store`. */
-  readonly answer: (question: unknown) => Promise<unknown>;
+  readonly respond: (question: unknown) => Promise<unknown>;
 }
 
 export class PageServer implements AsyncDisposable {
@@ -88,7 +88,7 @@ export class PageServer implements AsyncDisposable {
     } else if (path === '/events') {
       this.#stream(response);
     } else {
-      await this.#post(request, response, this.#parts[path === '/store' ? 'answer' : 'carryOut']);
+      await this.#post(request, response, this.#parts[path === '/store' ? 'respond' : 'carryOut']);
     }
   }
 

@@ -15,8 +15,8 @@ export interface LaneRow {
   readonly at: number;
   /** The index of the row's lane. The last lane belongs to the nodes. */
   readonly lane: number;
-  /** A call gets a second row, of kind `answer`, if something else happened before it returned. */
-  readonly kind: 'call' | 'answer' | 'event' | 'fault' | 'healed' | 'election';
+  /** A call gets a second row, of kind `response`, if something else happened before it returned. */
+  readonly kind: 'call' | 'response' | 'event' | 'fault' | 'healed' | 'election';
   readonly text: string;
   /** The call's result. Absent if a later row shows it. */
   readonly result?: string;
@@ -120,7 +120,7 @@ function rowContentOf(
   const { text, asked = text, line, outcome, begunAt, isRepeat } = event;
   if (event.isEvent) return { kind: 'event', text, outcome };
   if (isEnd && before?.event === event) return undefined;
-  const kind = isEnd ? 'answer' : 'call';
+  const kind = isEnd ? 'response' : 'call';
   if (!isEnd && after?.event !== event) return { kind, text: asked, note: line ?? '' };
   const note = [isEnd ? undefined : line, durationText(event.at - begunAt)]
     .filter(Boolean)

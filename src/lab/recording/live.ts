@@ -5,7 +5,7 @@
  *     GET  /events?token=T  server-sent events; each message is a JSON array of recorded events,
  *                           and the first has all events that the server has retained
  *     POST /order?token=T   an `Order` as JSON; the response is an `OrderResult`
- *     POST /store?token=T   `part` plus a query from `store-view.ts`; the response is a `Reply`
+ *     POST /store?token=T   `part` plus a query from `store-view.ts`; returns a `QueryResponse`
  *
  * An "order" is a user's command to the cluster, such as injecting a fault or deleting a key.
  */

@@ -57,7 +57,7 @@ export interface StoreResponses {
 
 export type Part = keyof StoreQueries;
 
-export type Reply<Name extends Part> =
+export type QueryResponse<Name extends Part> =
   | { readonly isDone: true; readonly answer: StoreResponses[Name] }
   | { readonly isDone: false; readonly text: string };
 

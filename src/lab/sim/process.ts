@@ -205,23 +205,23 @@ export class ClientProcess {
       ...(timeoutMs && { timeoutMs }),
     };
     const who = { process: this.#number, client: this.#name };
-    const record = (answer: OperationResponse): void => {
-      writer.add({ process: who.process, op, key, ...answer });
+    const record = (response: OperationResponse): void => {
+      writer.add({ process: who.process, op, key, ...response });
     };
-    const end = (answer: OperationResponse, outcome?: UnknownOutcome): void => {
-      this.#updateFromResponse(request, answer);
-      this.#lastError = answer.error;
-      if (retry && !timeoutMs && !earlyEnd && !node && transientErrors.test(answer.error ?? '')) {
+    const end = (response: OperationResponse, outcome?: UnknownOutcome): void => {
+      this.#updateFromResponse(request, response);
+      this.#lastError = response.error;
+      if (retry && !timeoutMs && !earlyEnd && !node && transientErrors.test(response.error ?? '')) {
         writer.world.report(
           'with retry a call outlasts faults',
-          `A '${op}' call failed with the transient error ${answer.error}, although 'retry' is enabled.`,
+          `A '${op}' call failed with the transient error ${response.error}, although 'retry' is enabled.`,
         );
       }
       if (outcome) writer.unsettled.add({ outcome, client: this.#client, end: record });
-      else record(answer);
+      else record(response);
       // A call with an unknown outcome may still take effect, so continue under a new process
       // number.
-      if (outcome || answer.type === 'info') this.#number = writer.nextProcess();
+      if (outcome || response.type === 'info') this.#number = writer.nextProcess();
       this.#isBusy = false;
       this.scheduleNext();
     };
@@ -232,9 +232,9 @@ export class ClientProcess {
     }
     writer.add({ ...who, type: 'invoke', ...request });
     this.#caller.execute(request, options, earlyEnd).then(
-      ({ answer, index, outcome }) => {
-        if (answer.type === 'ok' && index !== undefined) writer.acknowledged(index);
-        end(answer, outcome);
+      ({ response, index, outcome }) => {
+        if (response.type === 'ok' && index !== undefined) writer.acknowledged(index);
+        end(response, outcome);
       },
       (error: unknown) => end({ type: 'info', error: String(error) }),
     );
@@ -314,21 +314,21 @@ export class ClientProcess {
   /** Records what later requests depend on: the values and revisions seen, and the lock held. */
   #updateFromResponse(
     { op, key, value = null, fencedBy }: Request,
-    answer: OperationResponse,
+    response: OperationResponse,
   ): void {
     const { world } = this.#writer;
-    if (answer.isRepeat) world.countCoverage('idempotency key repeated');
-    if (answer.error === keyUsed) world.countCoverage('idempotency key refused');
-    if (fencedBy && answer.error === 'RAFT_LEASE_ENDED')
+    if (response.isRepeat) world.countCoverage('idempotency key repeated');
+    if (response.error === keyUsed) world.countCoverage('idempotency key refused');
+    if (fencedBy && response.error === 'RAFT_LEASE_ENDED')
       world.countCoverage('fenced write refused');
-    if (answer.type !== 'ok' && answer.error !== precondition) return;
-    const isOk = answer.type === 'ok';
-    this.#revision = answer.revision ?? this.#revision;
-    if (op === 'watch' && isOk) this.#since = answer.revision;
+    if (response.type !== 'ok' && response.error !== precondition) return;
+    const isOk = response.type === 'ok';
+    this.#revision = response.revision ?? this.#revision;
+    if (op === 'watch' && isOk) this.#since = response.revision;
     else if (op === 'lock' && isOk) {
-      this.#lock = { name: key, token: Number(answer.value) };
+      this.#lock = { name: key, token: Number(response.value) };
       this.#writer.lastLock = this.#lock;
-    } else if (op === 'get' && isOk) this.#seen.set(key, answer.value ?? null);
+    } else if (op === 'get' && isOk) this.#seen.set(key, response.value ?? null);
     else this.#seen.set(key, isOk && (op === 'set' || op === 'cas') ? value : null);
   }
 }

@@ -86,7 +86,7 @@ export interface ScenarioOptions {
    */
   readonly partialBytesMin?: number;
   /** Additional space in a snapshot for the responses that client sessions cache. Default 0. */
-  readonly keptAnswerBytes?: number;
+  readonly keptResponseBytes?: number;
   readonly inflightEntriesMax: number;
   /** Default: half of `bulkBytes`. */
   readonly inflightBytesMax?: number;
@@ -122,11 +122,11 @@ export interface ScenarioOptions {
   readonly retry?: boolean;
   /**
    * The bytes that may be in flight on one link: `controlBytes` in the control lane to a node,
-   * `bulkBytes` in the bulk lane, and `answerBytes` in the control lane to a client.
+   * `bulkBytes` in the bulk lane, and `responseBytes` in the control lane to a client.
    */
   readonly controlBytes: number;
   readonly bulkBytes: number;
-  readonly answerBytes: number;
+  readonly responseBytes: number;
   /** The range of one-way latencies on a link without faults. */
   readonly latencyMs: { readonly minMs: number; readonly maxMs: number };
   /**
@@ -281,14 +281,14 @@ export function recordOf(
 
 /** Derives the sizes of a node's log and snapshots from the scenario's options. */
 export function diskSizesOf(options: ScenarioOptions): DiskSizes {
-  const { logBytesMax, entryBytesMax, keptAnswerBytes = 0, storeBytesMax, disk } = options;
+  const { logBytesMax, entryBytesMax, keptResponseBytes = 0, storeBytesMax, disk } = options;
   const usualBytes = disk?.freeBytes ?? Math.max(snapshotBytesMin, logBytesMax / 4);
   return {
     logBytesMax,
     entryBytesMax,
     entriesMax: options.logEntriesMax ?? Math.max(entriesMin, logBytesMax / 128),
     snapshotBytesMax: storeBytesMax
-      ? snapshotBytesFor(withReserve(storeBytesMax), { sessionBytes: keptAnswerBytes })
-      : usualBytes + keptAnswerBytes,
+      ? snapshotBytesFor(withReserve(storeBytesMax), { sessionBytes: keptResponseBytes })
+      : usualBytes + keptResponseBytes,
   };
 }

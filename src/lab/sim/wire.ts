@@ -48,7 +48,7 @@ export interface WiringOptions {
    * The bytes that may be in flight in each lane of a link. An empty lane accepts a frame of any
    * size.
    */
-  readonly capacity: Readonly<Record<'controlBytes' | 'bulkBytes' | 'answerBytes', number>>;
+  readonly capacity: Readonly<Record<'controlBytes' | 'bulkBytes' | 'responseBytes', number>>;
   /** Called when a frame arrives at a running actor. */
   readonly deliver: (frame: SimFrame) => void;
   /** Called for every frame that is sent, so that checks and recorders can inspect it. */
@@ -236,7 +236,7 @@ export class Wire implements Channel, ClientLink {
     const { capacity } = wiring.options;
     const isToClient = !wiring.isNode(destination);
     this.#capacity = {
-      control: isToClient ? capacity.answerBytes : capacity.controlBytes,
+      control: isToClient ? capacity.responseBytes : capacity.controlBytes,
       bulk: capacity.bulkBytes,
     };
     this.readNames();

@@ -115,7 +115,7 @@ export interface SimulateOptions {
   /**
    * The maximum number of simulation steps per seed, which stops tests that never finish. A step is
    * a timer, a message or one loop iteration of a node, and a store call takes about ten. Each
-   * virtual second with an unanswered call or a crashed node takes about 200. Steps during a random
+   * virtual second with a pending call or a crashed node takes about 200. Steps during a random
    * fault are not counted. A seed that exceeds the limit fails. An integer > 0. Default: 1,000,000.
    */
   readonly stepsMax?: number | undefined;

@@ -110,7 +110,7 @@ const nodeOptions = {
   forwardsMax: 65_536,
   controlBytes: mebibyte,
   bulkBytes: 4 * mebibyte,
-  answerBytes: 4 * mebibyte,
+  responseBytes: 4 * mebibyte,
 } satisfies Partial<ScenarioOptions>;
 
 export class TestBed implements ThreadHost, StoreCluster {

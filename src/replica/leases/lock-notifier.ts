@@ -15,19 +15,19 @@ import {
 } from '../../protocol/lease-update.ts';
 import type { LockRequestRow } from '../../state-machine/leases/lease-row.ts';
 import type { NodeBounds } from '../bounds.ts';
-import type { Replies } from '../replies.ts';
+import type { Responses } from '../responses.ts';
 
 export class LockNotifier {
-  readonly #replies: Replies;
+  readonly #responses: Responses;
   readonly #run: string;
   readonly #gateway: ActorId | undefined;
   readonly #updatesMax: number;
   readonly #byOwner = new Map<string, LeaseUpdate[]>();
 
-  constructor(replies: Replies, run: string, gateway: ActorId | undefined, bounds: NodeBounds) {
+  constructor(responses: Responses, run: string, gateway: ActorId | undefined, bounds: NodeBounds) {
     this.#updatesMax = bounds.lockUpdatesMax;
     this.#gateway = gateway;
-    this.#replies = replies;
+    this.#responses = responses;
     this.#run = run;
   }
 
@@ -60,11 +60,11 @@ export class LockNotifier {
     const { ownersRun, actor, incarnation } = ownerOf(owner);
     if (ownersRun === this.#run) {
       const origin = { actor, incarnation, requestId: 0 };
-      this.#replies.send(origin, 'control', clientFrame.lockNews, body);
+      this.#responses.send(origin, 'control', clientFrame.lockNews, body);
     } else if (this.#gateway !== undefined && isPeerOwner(owner)) {
       const origin = { actor: this.#gateway, incarnation: 0, requestId: 0 };
       const named = Buffer.concat([Buffer.from(owner), body]);
-      this.#replies.send(origin, 'control', gatewayFrame.ownerUpdates, named);
+      this.#responses.send(origin, 'control', gatewayFrame.ownerUpdates, named);
     }
   }
 }

@@ -11,17 +11,17 @@ import type { Frame } from '../../actor/mailbox/mailbox.ts';
 import type { ActorId } from '../../actor/space.ts';
 import { gatewayFrame, type OwnerState, ownerState } from '../../protocol/frames.ts';
 import type { NodeBounds } from '../bounds.ts';
-import type { Replies } from '../replies.ts';
+import type { Responses } from '../responses.ts';
 
 export class PeerOwners {
-  readonly #replies: Pick<Replies, 'send'>;
+  readonly #responses: Pick<Responses, 'send'>;
   readonly #gateway: ActorId;
   readonly #knownMax: number;
   readonly #known = new Map<string, OwnerState>();
 
-  constructor(replies: Pick<Replies, 'send'>, gateway: ActorId, bounds: NodeBounds) {
+  constructor(responses: Pick<Responses, 'send'>, gateway: ActorId, bounds: NodeBounds) {
     this.#knownMax = bounds.knownOwnersMax;
-    this.#replies = replies;
+    this.#responses = responses;
     this.#gateway = gateway;
   }
 
@@ -35,7 +35,7 @@ export class PeerOwners {
     if (known !== undefined) return known;
     this.#known.set(owner, ownerState.asked);
     const origin = { actor: this.#gateway, incarnation: 0, requestId: 0 };
-    this.#replies.send(origin, 'control', gatewayFrame.owner, Buffer.from(owner));
+    this.#responses.send(origin, 'control', gatewayFrame.owner, Buffer.from(owner));
     return ownerState.asked;
   }
 

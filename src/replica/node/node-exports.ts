@@ -74,7 +74,7 @@ export class NodeExports {
     running.idle = this.#startIdleTimers(running.stream);
     // The snapshot may have paused to wait for this reader.
     this.#context.wake();
-    return new Promise((answer, fail) => running.stream.read({ resolve: answer, fail }));
+    return new Promise((response, fail) => running.stream.read({ resolve: response, fail }));
   }
 
   end(id: string): void {

@@ -126,7 +126,7 @@ export class ReceiptFile implements Disposable {
     return bytes;
   }
 
-  /** The note would otherwise claim that the commands without a receipt were never answered. */
+  /** The note would otherwise claim that the commands without a receipt got no response. */
   #removeNote(): void {
     try {
       truncateSync(this.#path, this.#count * receiptBytes);

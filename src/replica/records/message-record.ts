@@ -73,7 +73,7 @@ export function recordOf(frame: Frame): MessageRecord | undefined {
   switch (frame.kind) {
     case clientFrame.redirectWrite:
       return { type: 'redirectSet', fields: { id, commands: commandsOf(frame) } };
-    case clientFrame.writeReply:
+    case clientFrame.writeResponse:
       return { type: 'redirectSetResponse', fields: { id } };
     case clientFrame.refusal: {
       const error = rejectionReason(frame.bytes.readUInt32LE(frame.start));

@@ -247,8 +247,8 @@ export class WatchFeed {
       oldest,
       lagBytesMax,
     });
-    const wantsAnswer = this.channel.unconfirmedBytes + report.at > this.#bounds.confirmBytes;
-    this.channel.post(report.take(), { wantsAnswer });
+    const wantsResponse = this.channel.unconfirmedBytes + report.at > this.#bounds.confirmBytes;
+    this.channel.post(report.take(), { wantsResponse });
     this.#report = undefined;
     if (report.bytes.length <= 2 * pieceBytes) spareBuffer = report;
   }

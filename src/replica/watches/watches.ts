@@ -22,7 +22,7 @@ import { decodeRequest } from '../../protocol/watch-message.ts';
 import type { ChangeNumber, History } from '../../state-machine/keys/history.ts';
 import type { Records } from '../../state-machine/keys/records.ts';
 import type { NodeBounds } from '../bounds.ts';
-import { type Origin, originOf, type Replies } from '../replies.ts';
+import { type Origin, originOf, type Responses } from '../responses.ts';
 import { HistoryHolds } from './history-holds.ts';
 import { type FedWatch, WatchFeed } from './watch-feed.ts';
 import { WatchIndex } from './watch-index.ts';
@@ -72,7 +72,7 @@ export class Watches {
   #nextRequestTick = holdRequestIntervalTicks;
   #requestsLeft = 0;
   readonly #parts: NodeWatchParts;
-  readonly #replies: Pick<Replies, 'send'>;
+  readonly #responses: Pick<Responses, 'send'>;
   readonly #holds = new HistoryHolds();
   readonly #index = new WatchIndex<FedWatch>();
   /** The open channels, keyed by `keyOf(actor, topic)`. */
@@ -81,9 +81,9 @@ export class Watches {
   readonly #closedFeeds: WatchFeed[] = [];
   #history: History;
 
-  constructor(parts: NodeWatchParts, replies: Pick<Replies, 'send'>) {
+  constructor(parts: NodeWatchParts, responses: Pick<Responses, 'send'>) {
     this.#parts = parts;
-    this.#replies = replies;
+    this.#responses = responses;
     this.#history = parts.machine.records.history;
   }
 
@@ -136,7 +136,7 @@ export class Watches {
   }
 
   /**
-   * Repeats unanswered requests for holds, which may have been lost. The number of retries is
+   * Repeats pending requests for holds, which may have been lost. The number of retries is
    * limited, because the client may just be busy.
    */
   retryHoldRequests(ticks: number): void {
@@ -149,7 +149,7 @@ export class Watches {
 
   #sendHoldRequest(actor: ActorId): void {
     const origin = { actor, incarnation: 0, requestId: 0 };
-    this.#replies.send(origin, 'control', clientFrame.hold, new Uint8Array(0));
+    this.#responses.send(origin, 'control', clientFrame.hold, new Uint8Array(0));
   }
 
   /** Removes the holds and watches of a client that has disconnected. */
@@ -286,11 +286,11 @@ export class Watches {
     this.#closeConnection(key);
     const origin = originOf(frame);
     const send = (body: Buffer): boolean => {
-      this.#replies.send(origin, 'bulk', clientFrame.watch, body);
+      this.#responses.send(origin, 'bulk', clientFrame.watch, body);
       return true;
     };
     const { limits, bounds } = this.#parts;
-    const partBytesMax = Math.min(bounds.answerPartBytesMax, limits.entryBytesMax);
+    const partBytesMax = Math.min(bounds.responsePartBytesMax, limits.entryBytesMax);
     const channel = new OrderedChannel({ send, partBytesMax, topic });
     const feed = new WatchFeed(channel, this.#index, bounds);
     const connection = { origin, feed, isReset: false };

@@ -263,7 +263,7 @@ class Gateway implements Behavior, ConnectionOwner {
     const response = kind === clientFrame.read ? this.#memory.response(frame) : undefined;
     if (response !== undefined && this.#mayTrustMemory) {
       connection.send(
-        { kind: clientFrame.partOfReply, actor, incarnation, correlationId },
+        { kind: clientFrame.partOfResponse, actor, incarnation, correlationId },
         response,
       );
       return true;

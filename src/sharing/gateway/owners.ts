@@ -1,7 +1,7 @@
 /**
  * Detects when a client of a shared store has died, so that its leases and locks can be revoked.
  * Such a client is called their _owner_. This code runs in the gateway, the socket server to which
- * the clients connect, and answers the leader's queries about owners
+ * the clients connect, and responds to the leader's queries about owners
  * (`replica/leases/peer-owners.ts`).
  *
  * An owner that is connected to the gateway is alive. For any other, the gateway connects to the

@@ -117,7 +117,7 @@ export class Relay {
     pending.connection.send(headOf(frame, pending.requestId), bytesIn(frame));
     const partBytes = end - start - partHeaderBytes;
     const hasMore =
-      kind === clientFrame.partOfReply &&
+      kind === clientFrame.partOfResponse &&
       bytes.readUInt32LE(start) + partBytes < bytes.readUInt32LE(start + 4);
     if (hasMore || kind === clientFrame.writePending) {
       pending.sinceMs = this.#clock.nowMs();

@@ -123,7 +123,7 @@ function respondToRetry(state: State, once: BatchReader, response: ResponseWrite
     response.push(outcome.repeated, numbersAsBytes(first.revision));
     response.push(outcome.refused);
     response.push(outcome.done, bufferOf(first.record));
-  } else if (first) response.push(outcome.answeredLongAgo);
+  } else if (first) response.push(outcome.respondedLongAgo);
   return first !== undefined;
 }
 

@@ -91,10 +91,10 @@ function digestSessions(sessions: SessionTable, digest: Digest, { hasMachines }:
   digest.number(sessions.lastClientId);
   return (function* () {
     let bytes = 0;
-    for (const { clientId, owner, usedAtMs, floor, highest, answers } of snapshot) {
+    for (const { clientId, owner, usedAtMs, floor, highest, answers: responses } of snapshot) {
       for (const number of [clientId, Math.floor(usedAtMs), floor, highest]) digest.number(number);
       if (owner) digest.text(owner);
-      for (const [firstSerial, response] of answers) {
+      for (const [firstSerial, response] of responses) {
         digest.number(firstSerial);
         if (hasMachines) digest.all(response);
         bytes += response.length;

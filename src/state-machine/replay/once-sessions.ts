@@ -80,5 +80,5 @@ export function firstUseInRecord(
     });
     if (result) return result;
   }
-  return commandResult(outcome.answeredLongAgo);
+  return commandResult(outcome.respondedLongAgo);
 }

@@ -344,11 +344,11 @@ export class SessionTable {
   get snapshot(): SessionsSnapshot {
     const all = [...this.#unnamed.sessions.values(), ...this.#named.sessions.values()];
     const copies = all.map(({ copy }) => copy);
-    const { rowAnswersMax } = this.#bounds;
+    const { rowResponsesMax } = this.#bounds;
     return {
-      rowCount: copies.reduce((sum, copy) => sum + rowCountOf(copy, rowAnswersMax), 0),
+      rowCount: copies.reduce((sum, copy) => sum + rowCountOf(copy, rowResponsesMax), 0),
       *[Symbol.iterator]() {
-        for (const copy of copies) yield* rowsOf(copy, rowAnswersMax);
+        for (const copy of copies) yield* rowsOf(copy, rowResponsesMax);
       },
     };
   }
@@ -373,15 +373,15 @@ export class SessionTable {
   }
 }
 
-function rowCountOf({ answers }: SessionCopy, rowAnswersMax: number): number {
-  return Math.max(1, Math.ceil(answers.length / rowAnswersMax));
+function rowCountOf({ answers }: SessionCopy, rowResponsesMax: number): number {
+  return Math.max(1, Math.ceil(answers.length / rowResponsesMax));
 }
 
-function* rowsOf(copy: SessionCopy, rowAnswersMax: number): Generator<SessionRow> {
+function* rowsOf(copy: SessionCopy, rowResponsesMax: number): Generator<SessionRow> {
   const { serials, answers, ...head } = copy;
-  for (let row = 0; row < rowCountOf(copy, rowAnswersMax); row += 1) {
-    const from = row * rowAnswersMax;
-    const part = answers.slice(from, from + rowAnswersMax);
+  for (let row = 0; row < rowCountOf(copy, rowResponsesMax); row += 1) {
+    const from = row * rowResponsesMax;
+    const part = answers.slice(from, from + rowResponsesMax);
     yield { ...head, answers: part.map((response, at) => [serials[from + at] ?? 0, response]) };
   }
 }

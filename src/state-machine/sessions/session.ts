@@ -9,7 +9,7 @@
  *
  *              floor                          highest
  *     ---------|--------------------------------|--------------->  serial
- *      answered  response  response  -  response    not seen yet
+ *     responded  response  response  -  response    not seen yet
  *      long ago                      ^ never arrived: applied when it does
  *
  * Each batch states the lowest serial number that the client is still waiting for. That
@@ -36,7 +36,8 @@ export interface SessionRow {
   readonly usedAtMs: number;
   readonly floor: number;
   readonly highest: number;
-  readonly answers: readonly (readonly [firstSerial: number, answer: Uint8Array])[];
+  /** The cached responses. Snapshots store this field by its name. */
+  readonly answers: readonly (readonly [firstSerial: number, response: Uint8Array])[];
 }
 
 /** An immutable point-in-time copy of a session. */

@@ -176,15 +176,15 @@ export function testKeys(fact: Fact): void {
     'peek() synchronously returns the current value, or throws RAFT_TRY_GET',
     async (t, { store, open }) => {
       const other = await open();
-      let answers = 0;
+      let responses = 0;
       for (let count = 0; count < 100; count++) {
         await other.set('a', { count });
         const code = await codeOf(() => t.deepEqual(store.peek('a'), { count }));
-        if (code === 'done') answers += 1;
+        if (code === 'done') responses += 1;
         else t.is(code, 'RAFT_TRY_GET');
       }
 
-      t.true(answers > 0);
+      t.true(responses > 0);
       t.throws(() => store.peek('half \ud800'), { code: 'RAFT_INVALID_OPTION' });
     },
     'peek',

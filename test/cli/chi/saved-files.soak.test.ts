@@ -105,12 +105,12 @@ test('a misnamed .expected file is rejected with the correct name', async (t) =>
 
 test('invisible differences from the expected output, such as whitespace or color codes, are explained', async (t) => {
   const script = 'start -n a\nset -n a -k k -v é --wait\n';
-  const answer = 'SET id=1 OK: k = é';
+  const response = 'SET id=1 OK: k = é';
   const expectations = [
-    `${answer} `,
-    answer.normalize('NFD'),
-    `\x1b[32m${answer}\x1b[0m`,
-    `${answer}\u00ad`,
+    `${response} `,
+    response.normalize('NFD'),
+    `\x1b[32m${response}\x1b[0m`,
+    `${response}\u00ad`,
   ];
   const files = expectations.flatMap((text, at) => [
     [`${at}.chi`, script],

@@ -89,13 +89,13 @@ test('response parts may arrive twice and out of order, and parts of an earlier 
   await using cluster = await ready({ fragmentBytesMax: 64 });
   void cluster.client.set('text', 'abc'.repeat(100));
   await cluster.settle();
-  cluster.reaction = ({ kind }) => (kind === 'read' ? 'lose' : 'answer');
+  cluster.reaction = ({ kind }) => (kind === 'read' ? 'lose' : 'respond');
   const read = watch(cluster.client.get('text', { timeoutMs: 3_000 }));
   await cluster.settle();
   const reads = (): Request[] => cluster.requests.filter(({ kind }) => kind === 'read');
   const send = (at: number, parts: readonly Buffer[]): void => {
     const { node = '', requestId = 0 } = reads()[at] ?? {};
-    for (const part of parts) cluster.node(node).send(clientFrame.partOfReply, part, requestId);
+    for (const part of parts) cluster.node(node).send(clientFrame.partOfResponse, part, requestId);
   };
   const partsOf = (at: number): Buffer[] =>
     cluster.node('n1').parts(cluster.query(reads()[at]?.body ?? Buffer.alloc(0)));
@@ -126,8 +126,8 @@ test('the client retries a read if a part of its response never arrives', async 
   if (request === undefined) return t.fail('there was no read');
   const [, ...parts] = cluster.node('n1').parts(cluster.query(request.body));
   for (const part of parts)
-    cluster.node('n1').send(clientFrame.partOfReply, part, request.requestId);
-  cluster.reaction = () => 'answer';
+    cluster.node('n1').send(clientFrame.partOfResponse, part, request.requestId);
+  cluster.reaction = () => 'respond';
 
   await cluster.settle();
   t.is(read.summary, 'pending');
@@ -140,7 +140,7 @@ test('the client retries a read if a part of its response never arrives', async 
 test('a read that a leader change aborts is retried', async (t) => {
   await using cluster = await ready();
   let refusals = 3;
-  cluster.reaction = () => (refusals-- > 0 ? { refuse: 'read-aborted', leader: 'n2' } : 'answer');
+  cluster.reaction = () => (refusals-- > 0 ? { refuse: 'read-aborted', leader: 'n2' } : 'respond');
 
   const read = watch(cluster.client.get('k3'));
   await cluster.advance(60);
@@ -150,7 +150,7 @@ test('a read that a leader change aborts is retried', async (t) => {
 
 test("a read that times out has the outcome 'rejected', even if a node served it", async (t) => {
   await using cluster = await ready();
-  cluster.reaction = () => 'lose-answer';
+  cluster.reaction = () => 'lose-response';
 
   const read = watch(cluster.client.get('k3', { timeoutMs: 100 }));
   await cluster.advance(110);
@@ -161,7 +161,7 @@ test("a read that times out has the outcome 'rejected', even if a node served it
 
 test('a read whose response is too large for any node fails and advises requesting less', async (t) => {
   await using cluster = await ready();
-  cluster.reaction = () => ({ refuse: 'answer-too-large' });
+  cluster.reaction = () => ({ refuse: 'response-too-large' });
 
   const read = watch(cluster.client.getMany(['k1', 'k2']));
   await cluster.settle();
@@ -194,7 +194,7 @@ test('a response that is still arriving is not requested again, however long it 
 
   for (const part of cluster.node('n1').parts(cluster.query(request.body))) {
     await cluster.advance(400);
-    cluster.node('n1').send(clientFrame.partOfReply, part, request.requestId);
+    cluster.node('n1').send(clientFrame.partOfResponse, part, request.requestId);
     await cluster.settle();
   }
 

@@ -173,7 +173,7 @@ test('a watch opened before any leader was known ends up served by the current l
 test('a watch pinned to a follower continues after that follower installs a snapshot @slow', async (t) => {
   const log = { entryBytesMax: 136 * kibi, logBytesMax: 2 * mebi, checkpointBytes: 256 * kibi };
   // A quarter of a snapshot is for the history, and the watch needs all that is written here.
-  using cluster = new Simulated({}, { ...log, keptAnswerBytes: 16 * mebi });
+  using cluster = new Simulated({}, { ...log, keptResponseBytes: 16 * mebi });
   await cluster.run(cluster.writer.set('k', 0));
   const node = cluster.leaderId === 'n1' ? 'n2' : 'n1';
   const booted = cluster.nodes.find(({ id }) => id === node)?.booted;

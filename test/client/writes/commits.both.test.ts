@@ -79,7 +79,7 @@ test("if a batch's response is lost, settle() reports the outcome of each of its
   await using cluster = await ready();
   const { client } = cluster;
   const [{ revision }] = await done(cluster, client.set('a', 1, { once: 'earlier' }));
-  reactions(cluster, ...Array(50).fill('lose-answer'));
+  reactions(cluster, ...Array(50).fill('lose-response'));
   const options = { timeoutMs: 100 };
   const calls = [
     client.setMany(Object.entries({ b: 1, c: 1 }), options),

@@ -175,14 +175,14 @@ test('settle() reports whether a timed-out write was applied, both for writes be
 test('moves with once: { session, serial } cannot be deferred, so the client sends only 32 at a time', async (t) => {
   await using cluster = await ready();
   const once = (at) => ({ once: { session: `name ${at % 40}`, serial: at + 1 } });
-  cluster.reaction = (request) => (isRegistration(request) ? 'answer' : 'hold');
+  cluster.reaction = (request) => (isRegistration(request) ? 'respond' : 'hold');
 
   const moves = Array.from({ length: 100 }, (_, at) =>
     cluster.client.atomic().move({ prefix: 'a/', limit: 1 }, 'b/').commit(once(at)),
   );
   await cluster.settle();
   const commands = cluster.requests.filter((one) => !isRegistration(one)).map(serialsOf);
-  cluster.reaction = () => 'answer';
+  cluster.reaction = () => 'respond';
   cluster.node('n1').release();
   await cluster.settle();
 
@@ -221,14 +221,14 @@ test('a client does not resend writes while a long response is still arriving, a
   const { requestId } = cluster.requests[0];
 
   for (const part of cluster.node('n1').parts(Buffer.alloc(10_000_000)).slice(0, 5)) {
-    cluster.node('n1').send(clientFrame.partOfReply, part, requestId);
+    cluster.node('n1').send(clientFrame.partOfResponse, part, requestId);
     await cluster.advance(400);
   }
   t.is(cluster.requests.length, 2);
   await cluster.advance(5_000);
 
   t.is(cluster.requests.length, 6, 'each is repeated after 1.5 s, and after 2.5 s more');
-  cluster.reaction = () => 'answer';
+  cluster.reaction = () => 'respond';
   await cluster.advance(3_000);
   t.like(await Promise.all(calls), [{ succeeded: false }, { succeeded: false }]);
 });

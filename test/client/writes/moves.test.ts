@@ -21,7 +21,7 @@ test('a move is a single request, and a retry gets the original response', async
   await using cluster = await ready();
   await done(cluster, cluster.client.setMany(Object.entries({ 'a/1': 1, 'a/2': 2, 'a/3': 3 })));
   cluster.requests.length = 0;
-  reactions(cluster, 'lose-answer');
+  reactions(cluster, 'lose-response');
 
   const taking = take(cluster);
   await cluster.advance(1_000);

@@ -46,7 +46,7 @@ const ends: readonly [
   ],
   [
     'a lost response',
-    'lose-answer',
+    'lose-response',
     'RAFT_TIMEOUT unknown',
     /\(3 attempts\) and may or may not have been applied\. n\d did not respond: either it has no quorum/,
     'RAFT_NO_QUORUM',
@@ -131,7 +131,9 @@ test('a malformed response fails the calls that it belongs to, and the client ke
   const call = watch(cluster.client.set('k', 1));
   await cluster.settle();
   const [request] = cluster.requests;
-  cluster.node('n1').send(clientFrame.writeReply, Buffer.alloc(24, 0xff), request?.requestId ?? 0);
+  cluster
+    .node('n1')
+    .send(clientFrame.writeResponse, Buffer.alloc(24, 0xff), request?.requestId ?? 0);
   await cluster.settle();
 
   t.is(call.summary, 'RAFT_BROKEN_INVARIANT unknown');
@@ -139,7 +141,7 @@ test('a malformed response fails the calls that it belongs to, and the client ke
   const short = watch(cluster.client.set('k', 1));
   await cluster.settle();
   const requestId = cluster.requests.at(-1)?.requestId ?? 0;
-  cluster.node('n1').send(clientFrame.writeReply, answerTo(2), requestId);
+  cluster.node('n1').send(clientFrame.writeResponse, responseTo(2), requestId);
   await cluster.settle();
   t.is(short.summary, 'RAFT_BROKEN_INVARIANT unknown');
 
@@ -186,7 +188,7 @@ test('a response that arrived while the thread was busy is used, even though the
 });
 
 /** Builds a response that reports success for `count` commands. */
-function answerTo(count: number): Buffer {
+function responseTo(count: number): Buffer {
   const writer = new ResponseWriter();
   writer.begin();
   for (let command = 0; command < count; command += 1) writer.push(outcome.ok);

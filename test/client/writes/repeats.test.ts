@@ -13,7 +13,7 @@ import { watch } from '../watch.ts';
 
 test('a write whose response was lost is resent and applied once (dissertation ยง6.3)', async (t) => {
   await using cluster = await ready();
-  reactions(cluster, 'lose-answer');
+  reactions(cluster, 'lose-response');
 
   const swap = watch(cluster.client.cas('k', undefined, 'mine'));
   await cluster.advance(600);
@@ -25,15 +25,15 @@ test('a write whose response was lost is resent and applied once (dissertation ย
 
 test('a duplicated write and a duplicated response change nothing', async (t) => {
   await using cluster = await ready();
-  reactions(cluster, 'copy', 'answer-twice');
+  reactions(cluster, 'copy', 'respond-twice');
 
   const copied = watch(cluster.client.cas('k', undefined, 1));
   await cluster.settle();
-  const answeredTwice = watch(cluster.client.cas('k', 1, 2));
+  const respondedTwice = watch(cluster.client.cas('k', 1, 2));
   await cluster.settle();
 
   t.deepEqual(copied.value, { index: 3, revision: 3, succeeded: true });
-  t.deepEqual(answeredTwice.value, { index: 5, revision: 4, succeeded: true });
+  t.deepEqual(respondedTwice.value, { index: 5, revision: 4, succeeded: true });
   t.is(cluster.client.counters.pendingCalls, 0);
 });
 
@@ -98,7 +98,7 @@ test('the backoff after rejections grows to 100 ms, with jitter', async (t) => {
 
 test('a write pending on a crashed node is resent to another node and applied once (pitfall 33)', async (t) => {
   await using cluster = await ready();
-  reactions(cluster, 'lose-answer');
+  reactions(cluster, 'lose-response');
   const call = watch(cluster.client.cas('k', undefined, 'mine'));
   await cluster.settle();
 
@@ -172,7 +172,7 @@ test('writes that are backing off are resent as soon as a new leader is known', 
   cluster.reaction = () => ({ refuse: 'no-leader' });
   const call = watch(cluster.client.set('k', 1));
   await cluster.advance(1_000);
-  cluster.reaction = () => 'answer';
+  cluster.reaction = () => 'respond';
   cluster.requests.length = 0;
 
   cluster.node('n3').hint('n3', 2);
@@ -233,7 +233,7 @@ test('a late rejection of an abandoned attempt does not start another attempt', 
 
 test('a new write is not delayed by the backoff of a rejected read', async (t) => {
   await using cluster = await ready();
-  cluster.reaction = ({ kind }) => (kind === 'read' ? { refuse: 'read-aborted' } : 'answer');
+  cluster.reaction = ({ kind }) => (kind === 'read' ? { refuse: 'read-aborted' } : 'respond');
   const read = watch(cluster.client.get('k'));
   await cluster.settle();
 

@@ -13,7 +13,7 @@ import { watch } from '../watch.ts';
 
 test('stuck writes that are pinned to one node do not use up the serial window of other writes', async (t) => {
   await using cluster = await ready({ client: { serialWindowMax: 4, batchMax: 4 } });
-  cluster.reaction = ({ node }) => (node === 'n2' ? 'lose' : 'answer');
+  cluster.reaction = ({ node }) => (node === 'n2' ? 'lose' : 'respond');
 
   const stuck = Array.from({ length: 12 }, () => watch(cluster.client.set('k', 1, { node: 'n2' })));
   const others = Array.from({ length: 12 }, () => watch(cluster.client.set('k', 2)));
@@ -95,7 +95,7 @@ test('an expired session is replaced by one new session, however many batches we
 
 test('a write whose response was lost before its session expired fails with an unknown outcome', async (t) => {
   await using cluster = await ready({ store: { sessionsMax: 1 } });
-  reactions(cluster, 'lose-answer');
+  reactions(cluster, 'lose-response');
 
   const doubtful = watch(cluster.client.set('k', 1));
   await cluster.settle();
@@ -110,7 +110,7 @@ test('a write whose response was lost before its session expired fails with an u
 
 test('batches that were not applied before their session expired are resent in order in the next session', async (t) => {
   await using cluster = await ready({ client: { batchMax: 1 }, store: { sessionsMax: 1 } });
-  reactions(cluster, 'answer', { refuse: 'overloaded' }, 'hold');
+  reactions(cluster, 'respond', { refuse: 'overloaded' }, 'hold');
   cluster.apply(registration());
 
   const calls = ['a', 'b', 'c'].map((key) => watch(cluster.client.cas(key, undefined, 1)));
@@ -135,7 +135,7 @@ test('batches that were not applied before their session expired are resent in o
 
 test('each write carries the lowest serial number that still awaits a response', async (t) => {
   await using cluster = await ready({ client: { batchMax: 2 } });
-  reactions(cluster, 'answer', 'hold', 'answer', 'answer');
+  reactions(cluster, 'respond', 'hold', 'respond', 'respond');
 
   for (let count = 0; count < 3; count += 1) {
     for (let call = 0; call < 2; call += 1) void cluster.client.set('k', 1);
@@ -157,9 +157,9 @@ test("a write that moved to a new session and is only ever rejected there has th
   cluster.apply(registration());
   let arrived = 0;
   cluster.reaction = (request) => {
-    if (isRegistration(request)) return 'answer';
+    if (isRegistration(request)) return 'respond';
     arrived += 1;
-    return arrived === 1 ? 'answer' : { refuse: 'overloaded' };
+    return arrived === 1 ? 'respond' : { refuse: 'overloaded' };
   };
 
   const call = watch(cluster.client.set('k', 1, { timeoutMs: 100 }));
@@ -200,12 +200,12 @@ test('writes with once: { session } are sent in the order in which their session
   await using cluster = await ready();
   const pay = (session: string): Promise<number> =>
     cluster.client.increment('paid', 1, { once: { session, serial: 1 } });
-  cluster.reaction = (request) => (isRegistration(request) ? 'hold' : 'answer');
+  cluster.reaction = (request) => (isRegistration(request) ? 'hold' : 'respond');
   const first = watch(pay('first'));
   await cluster.settle();
 
   // Both sessions open in the turn that follows the second call.
-  cluster.reaction = () => 'answer';
+  cluster.reaction = () => 'respond';
   const second = watch(pay('second'));
   cluster.node('n1').release();
   await cluster.settle();

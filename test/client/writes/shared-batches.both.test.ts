@@ -24,7 +24,7 @@ test('100 small concurrent transactions are sent in one request', async (t) => {
 soak(
   'transactions that conflict on large values succeed on retry, and a failed cas() or check() after them still returns its value',
   async (t) => {
-    using world = new Simulated({}, { answerBytes: 2 ** 25, checkpointBytes: 2 ** 26 });
+    using world = new Simulated({}, { responseBytes: 2 ** 25, checkpointBytes: 2 ** 26 });
     const { reader: store, writer } = world;
     const long = new Uint8Array(500_000);
     const some = keys.slice(0, 36);

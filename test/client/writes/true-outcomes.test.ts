@@ -1,7 +1,7 @@
 /**
  * Tests that a failed write's outcome (`rejected` or `unknown`) and the result of `error.settle()`
  * agree with what was really stored. In the fake cluster, `lose` drops a request, while
- * `lose-answer` applies it and drops the response.
+ * `lose-response` applies it and drops the response.
  *
  * `error.settle()` asks the nodes whether a failed write was applied. An idempotent write here is
  * one with `once: { session, serial }`, and the nodes remember a limited number of session names.
@@ -30,7 +30,7 @@ function settled(cluster: FakeCluster, { error }: Watched<unknown>) {
 /** Every write gets this reaction. Reads and registrations are answered. */
 function allWrites(cluster: FakeCluster, reaction: Reaction): void {
   cluster.reaction = (request) =>
-    request.kind === 'write' && !isRegistration(request) ? reaction : 'answer';
+    request.kind === 'write' && !isRegistration(request) ? reaction : 'respond';
 }
 
 const notDone = { done: false, revision: undefined };
@@ -55,7 +55,7 @@ for (const end of ['throws', 'only reads']) {
     const second = client.transaction(
       async (tx) => {
         await tx.get('first');
-        allWrites(cluster, 'lose-answer');
+        allWrites(cluster, 'lose-response');
         if (end === 'only reads') return;
         tx.set('paid', true);
         throw new Error('not enough money');
@@ -64,7 +64,7 @@ for (const end of ['throws', 'only reads']) {
     );
 
     const call = await ended(cluster, second);
-    allWrites(cluster, 'answer');
+    allWrites(cluster, 'respond');
 
     t.is(first.summary, 'done');
     t.is(call.summary, 'RAFT_TIMEOUT rejected');
@@ -101,7 +101,7 @@ const reasons = {
 
 for (const [method, write] of Object.entries(writes)) {
   for (const [says, reasonOf] of Object.entries(reasons)) {
-    for (const reaction of ['lose', 'lose-answer'] as const) {
+    for (const reaction of ['lose', 'lose-response'] as const) {
       test(`an aborted ${method} reports its own outcome, not that of its abort reason (${says}, ${reaction})`, async (t) => {
         await using cluster = await ready();
         reactions(cluster, reaction);
@@ -114,7 +114,7 @@ for (const [method, write] of Object.entries(writes)) {
 
         t.is(call.summary.split(' ')[1], 'unknown');
         const isStored = cluster.machine.entries().has('k');
-        t.is(isStored, reaction === 'lose-answer');
+        t.is(isStored, reaction === 'lose-response');
         const truth = isStored ? { done: true, revision: 3 } : notDone;
         t.deepEqual((await settled(cluster, call)).value, truth);
       });
@@ -131,7 +131,7 @@ for (const [method, write] of Object.entries(writes)) {
 
   test(`the outcome of a ${method} in flight at close is unknown, and stays unknown`, async (t) => {
     await using cluster = await ready();
-    reactions(cluster, 'lose-answer');
+    reactions(cluster, 'lose-response');
     const call = watch(write(cluster, new AbortController().signal));
     await cluster.settle();
 
@@ -146,20 +146,20 @@ for (const [method, write] of Object.entries(writes)) {
 for (const reaction of [{ refuse: 'no-leader' }, 'lose'] as const) {
   test(`a settle() that times out has an unknown outcome and can be called again (${JSON.stringify(reaction)})`, async (t) => {
     await using cluster = await ready({ client: { requestTimeoutMs: 100 } });
-    allWrites(cluster, 'lose-answer');
+    allWrites(cluster, 'lose-response');
     void watch(cluster.client.cas('first', 'something else', 1));
     const call = await ended(cluster, cluster.client.set('k', 1));
     allWrites(cluster, reaction);
 
     const failed = await settled(cluster, call);
-    allWrites(cluster, 'answer');
+    allWrites(cluster, 'respond');
 
     t.is(failed.summary, 'RAFT_TIMEOUT unknown');
     t.deepEqual((await settled(cluster, failed)).value, { done: true, revision: 3 });
   });
 }
 
-for (const reaction of ['lose-answer', 'lose'] as const) {
+for (const reaction of ['lose-response', 'lose'] as const) {
   test(`a lock() that times out has the outcome 'rejected', and leaves the lock free (${reaction})`, async (t) => {
     await using cluster = await ready();
     allWrites(cluster, reaction);
@@ -181,7 +181,7 @@ test('a lease.close() that times out has an unknown outcome, because the client 
   allWrites(cluster, { refuse: 'no-leader' });
 
   const call = await ended(cluster, lease?.close() ?? Promise.resolve());
-  allWrites(cluster, 'answer');
+  allWrites(cluster, 'respond');
 
   t.is(call.summary, 'RAFT_TIMEOUT unknown');
   t.like((await settled(cluster, call)).value, { done: true });
@@ -195,7 +195,7 @@ test('a retry of an idempotent write has an unknown outcome even if every node r
   allWrites(cluster, { refuse: 'no-leader' });
 
   const repeat = await ended(cluster, cluster.client.increment('paid', 1, options));
-  allWrites(cluster, 'answer');
+  allWrites(cluster, 'respond');
 
   t.is(repeat.summary, 'RAFT_TIMEOUT unknown');
   t.deepEqual((await settled(cluster, repeat)).value, { done: true, revision: 3 });
@@ -207,7 +207,7 @@ test('once settle() has reported an idempotent atomic write as not applied, a re
   const write = () => cluster.client.atomic().set('a', 1).set('b', 1).commit(options);
   allWrites(cluster, 'lose');
   const call = await ended(cluster, write());
-  allWrites(cluster, 'answer');
+  allWrites(cluster, 'respond');
 
   t.deepEqual((await settled(cluster, call)).value, notDone);
   t.is((await ended(cluster, write())).summary, 'RAFT_SESSION_EXPIRED rejected');
@@ -239,9 +239,9 @@ test('a new session name is rejected immediately when no more names can be remem
 
 test('settle() reports a delete of a missing key as applied', async (t) => {
   await using cluster = await ready({ client: { requestTimeoutMs: 100 } });
-  allWrites(cluster, 'lose-answer');
+  allWrites(cluster, 'lose-response');
   const call = await ended(cluster, cluster.client.delete('nothing'));
-  allWrites(cluster, 'answer');
+  allWrites(cluster, 'respond');
 
   t.deepEqual((await settled(cluster, call)).value, { done: true, revision: 2 });
 });

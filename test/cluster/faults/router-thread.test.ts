@@ -13,14 +13,14 @@ const steady = (options) => steadyCluster({ threads: 1, heartbeatMs: 10, ...opti
 /** Blocks this thread until the followers have responded to 20 more heartbeats. */
 function talksWhileBlocked(cluster) {
   const { leaderId } = cluster.status();
-  const answers = () =>
+  const responses = () =>
     cluster
       .traffic()
       .reduce((sum, link) => sum + (link.source === leaderId ? 0 : link.messages), 0);
-  const [goal, endMs] = [answers() + 20, performance.now() + 20_000];
+  const [goal, endMs] = [responses() + 20, performance.now() + 20_000];
   const word = new Int32Array(new SharedArrayBuffer(4));
-  while (answers() < goal && performance.now() < endMs) Atomics.wait(word, 0, 0, 5);
-  return answers() >= goal;
+  while (responses() < goal && performance.now() < endMs) Atomics.wait(word, 0, 0, 5);
+  return responses() >= goal;
 }
 
 function threadsStarted(t) {

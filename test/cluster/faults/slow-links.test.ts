@@ -12,15 +12,15 @@ test('an AppendEntries probe does not overtake the entries before it, so the fol
   await cluster.set('k', 0);
   cluster.link({ delayMs: 0 });
   const hold = cluster.rule({ kinds: ['append-entries'], effect: { kind: 'hold' } });
-  const answers = new Set();
+  const responses = new Set();
   cluster.onMessage(({ kind, record }) => {
-    if (kind === 'append-entries-response') answers.add(record.fields.success);
+    if (kind === 'append-entries-response') responses.add(record.fields.success);
     if (cluster.held().length >= 2) hold.release();
   });
 
   await cluster.set('k', 1);
 
-  t.deepEqual([...answers], [true]);
+  t.deepEqual([...responses], [true]);
 });
 
 test('a client does not resend a slow write until the resendMs given to port() has passed @slow', async (t) => {

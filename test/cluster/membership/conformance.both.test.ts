@@ -135,20 +135,20 @@ for (const isFollowed of [false, true]) {
       await writer.more();
       // Make the node campaign in a higher term, and send that term in each response to the leader.
       const fields = { term: reign.currentTerm, prevLogIndex: 0 };
-      for (const [type, answer] of [
+      for (const [type, response] of [
         ['timeoutNow', 'requestVote'],
         ['appendEntries', 'appendEntriesResponse'],
         ['requestVote', 'requestVoteResponse'],
         ['installSnapshot', 'installSnapshotResponse'],
       ] as const) {
-        const answers = (): number =>
+        const responses = (): number =>
           cluster.held().filter(({ source, record }) => {
             const isHigher = Number(record.fields['term']) > reign.currentTerm;
-            return source === removed && record.type === answer && isHigher;
+            return source === removed && record.type === response && isHigher;
           }).length;
-        const before = answers();
+        const before = responses();
         t.true(cluster.inject({ type, source: reign.leaderId, destination: removed, fields }));
-        await until(() => answers() > before);
+        await until(() => responses() > before);
       }
 
       await cluster.removeNode([removed]);

@@ -19,7 +19,7 @@ import type {
 import type { Exchange, Member, SimulatedEtcd } from './etcd.ts';
 
 /** A network fault. Returns a message's delay in milliseconds, or `Infinity` to drop it. */
-export type Hazard = (direction: 'request' | 'reply', method?: MethodName) => number;
+export type Hazard = (direction: 'request' | 'response', method?: MethodName) => number;
 
 export interface ClientSetup {
   /** The clock of the client's thread, which can be paused while etcd's clock runs. */
@@ -70,8 +70,8 @@ export class SimulatedClient {
       limits,
       network: etcd.network,
       seen: new Map(),
-      dialerOf: (address, { answerBytesMax }) => ({
-        dial: () => new SimulatedChannel(this, this.#members.get(address), answerBytesMax),
+      dialerOf: (address, { responseBytesMax }) => ({
+        dial: () => new SimulatedChannel(this, this.#members.get(address), responseBytesMax),
         readDate: (signal) => this.#readDate(this.#members.get(address), signal),
       }),
       newMetadata: () => new Metadata(),
@@ -95,7 +95,7 @@ export class SimulatedClient {
   }
 
   /** Picks the latency of the next message. Most are short. */
-  delayMs(direction: 'request' | 'reply', method?: MethodName): number {
+  delayMs(direction: 'request' | 'response', method?: MethodName): number {
     const { prng, latencyMs = 0, latencyMsMax = 0 } = this.#setup;
     let delayMs = latencyMs + latencyMsMax * (0.05 + 0.95 * prng.next() ** 4);
     for (const hazard of this.hazards) delayMs += hazard(direction, method);
@@ -112,7 +112,7 @@ export class SimulatedClient {
     const { clock, skewMs, servesHttp } = this.etcd;
     if (member.outage === 'down' || !servesHttp) throw new Error('socket hang up');
     const dateMs = Math.floor((wallOriginMs + skewMs + clock.nowMs()) / 1_000) * 1_000;
-    await travel(this.delayMs('reply'));
+    await travel(this.delayMs('response'));
     return dateMs;
   }
 }
@@ -152,7 +152,7 @@ class SimulatedStream extends EventEmitter {
   constructor(client: SimulatedClient, member: Member, { path, timeoutMs }: GrpcRequest) {
     super();
     const method = methodsByPath.get(path) as MethodName;
-    const replies = new Pipe(client.clock, () => client.delayMs('reply', method));
+    const responses = new Pipe(client.clock, () => client.delayMs('response', method));
     const name = method === 'leaseKeepAlive' ? 'LeaseResponse' : methods[method][2];
     this.#client = client;
     this.#member = member;
@@ -160,13 +160,13 @@ class SimulatedStream extends EventEmitter {
     this.#exchange = {
       method,
       watches: [],
-      answer: (message) => {
+      respond: (message) => {
         const bytes = encode(name, message);
-        replies.send(() => this.#isOver || this.emit('data', bytes));
+        responses.send(() => this.#isOver || this.emit('data', bytes));
       },
       fail: (failure) => {
         this.#leave();
-        replies.send(() => this.finish(failure));
+        responses.send(() => this.finish(failure));
       },
     };
     if (method === 'watch') member.exchanges.add(this.#exchange);
@@ -227,23 +227,23 @@ class SimulatedChannel implements GrpcChannel {
   isConnected = false;
   readonly #client: SimulatedClient;
   readonly #member: Member;
-  readonly #answerBytesMax: number;
+  readonly #responseBytesMax: number;
   readonly #streams = new Set<SimulatedStream>();
   #connecting: Timer | undefined;
   #isClosed = false;
 
-  constructor(client: SimulatedClient, member: Member, answerBytesMax = Infinity) {
-    this.#answerBytesMax = answerBytesMax;
+  constructor(client: SimulatedClient, member: Member, responseBytesMax = Infinity) {
+    this.#responseBytesMax = responseBytesMax;
     this.#client = client;
     this.#member = member;
   }
 
   call(request: GrpcRequest, bytes: Buffer, ended: CallCallback): { cancel(): void } {
     const stream = this.stream(request);
-    stream.on('error', ended).on('data', (answer) => {
+    stream.on('error', ended).on('data', (response) => {
       stream.finish();
-      if (answer.length <= this.#answerBytesMax) return ended(undefined, answer);
-      const sizes = `${answer.length} vs ${this.#answerBytesMax}`;
+      if (response.length <= this.#responseBytesMax) return ended(undefined, response);
+      const sizes = `${response.length} vs ${this.#responseBytesMax}`;
       ended({ code: 8, details: `Received message larger than max (${sizes})` });
     });
     stream.write(bytes);
@@ -289,7 +289,7 @@ class SimulatedChannel implements GrpcChannel {
   #connect(): void {
     if (this.#connecting) return;
     const client = this.#client;
-    const tookMs = client.delayMs('request') + client.delayMs('reply');
+    const tookMs = client.delayMs('request') + client.delayMs('response');
     const isReceived = tookMs < 1_000 && this.#member.outage !== 'hung';
     this.#connecting = client.clock.setTimer(isReceived ? tookMs : 1_000, () => {
       this.#connecting = undefined;

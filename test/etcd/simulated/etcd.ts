@@ -32,7 +32,7 @@ export type Outage = 'down' | 'hung' | 'isolated';
 export interface Exchange {
   readonly method: MethodName;
   readonly watches: ServedWatch[];
-  answer(message: object): void;
+  respond(message: object): void;
   fail(failure: unknown): void;
 }
 
@@ -110,7 +110,7 @@ export class SimulatedEtcd {
       return;
     }
     const { method } = exchange;
-    this.#answer(member, exchange, () => {
+    this.#respond(member, exchange, () => {
       if (byteLength > 2 ** 21) {
         const details = `grpc: received message larger than max (${byteLength} vs. ${2 ** 21})`;
         throw { code: 8, details };
@@ -134,8 +134,8 @@ export class SimulatedEtcd {
         if (method === 'put' && request.lease !== '0' && !this.leases.all.has(request.lease)) {
           throw leaseNotFound();
         }
-        const answer = this.keys.txn(txn, member.view);
-        return method === 'txn' ? answer : answer.responses[0][method];
+        const response = this.keys.txn(txn, member.view);
+        return method === 'txn' ? response : response.responses[0][method];
       };
       const believesToLead = member.view?.leader === member;
       if (ranges?.every(({ serializable }) => serializable)) return serve();
@@ -238,12 +238,12 @@ export class SimulatedEtcd {
   }
 
   /** `find` returns `undefined` if the response is not ready yet. */
-  #answer(member: Member, exchange: Exchange, find: () => object | undefined): void {
+  #respond(member: Member, exchange: Exchange, find: () => object | undefined): void {
     try {
-      const answer = find();
+      const response = find();
       const { revision, term: raftTerm } = this.#viewOf(member);
       const header = { clusterId: 'c1', memberId: member.id, revision, raftTerm };
-      if (answer) exchange.answer({ header, ...answer });
+      if (response) exchange.respond({ header, ...response });
     } catch (failure) {
       if (failure instanceof Error) throw failure;
       exchange.fail(failure);
@@ -262,7 +262,7 @@ export class SimulatedEtcd {
       if (method === 'leaseKeepAlive' && this.leases.isExpired(request.id)) return false;
       if (isLost || !isServing()) return false;
       timeout?.[Symbol.dispose]();
-      this.#answer(member, exchange, serve);
+      this.#respond(member, exchange, serve);
       return true;
     };
     let timeout: Disposable | undefined;
@@ -307,9 +307,9 @@ export class SimulatedEtcd {
     }
     if (!member.exchanges.has(exchange)) return undefined;
     const send = (response: object): void => {
-      const answer = (): void => this.#answer(member, exchange, () => response);
-      if (member.outage === 'hung') member.overdue.push(answer);
-      else answer();
+      const respond = (): void => this.#respond(member, exchange, () => response);
+      if (member.outage === 'hung') member.overdue.push(respond);
+      else respond();
     };
     const applied = (): Applied => this.#viewOf(member);
     const { clock, keys } = this;

@@ -48,9 +48,9 @@ const outage =
 
 export const faults = {
   'lost requests': lost('request'),
-  'lost replies': lost('reply'),
+  'lost replies': lost('response'),
   'late requests': late('request'),
-  'late replies': late('reply'),
+  'late replies': late('response'),
   'cut off': hazard(() => () => Infinity),
   'broken connections': ({ client }) => void client.breakConnections(),
   pause: ({ pause }) => pause(),

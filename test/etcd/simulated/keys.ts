@@ -65,9 +65,9 @@ export class Keys implements Applied {
   txn(request: Txn, applied: Applied = this): Outgoing<'TxnResponse'> {
     const path = this.#pathOf(request, applied.revision);
     this.#check(path, applied);
-    const answer = this.#run(path, applied === this ? Infinity : applied.revision);
+    const response = this.#run(path, applied === this ? Infinity : applied.revision);
     this.#commit();
-    return answer;
+    return response;
   }
 
   /** Deletes a lease and its keys. */

@@ -4,7 +4,7 @@ import type { SmallValues } from '../../support/small-limits.ts';
 
 export const smallEtcdLimits: SmallValues<EtcdLimits> = {
   pageBytesMax: [1, 100],
-  answerBytesMax: [100, 1_000],
+  responseBytesMax: [100, 1_000],
   pageKeys: [1, 2, 5],
   scanPagesMax: [1, 2],
   pagesLoadedMax: [1, 2],

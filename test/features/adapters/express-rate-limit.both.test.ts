@@ -142,11 +142,11 @@ soak(
     await using second = await startCounter(dataDir);
     await using third = await startCounter(dataDir);
 
-    const answers = [first, second, third].map(async (child) => {
+    const responses = [first, second, third].map(async (child) => {
       child.send(200);
       return (await once(child, 'message'))[0];
     });
-    const hits = (await Promise.all(answers)).flat();
+    const hits = (await Promise.all(responses)).flat();
 
     t.deepEqual(
       hits.map(({ totalHits }) => totalHits).sort((a, b) => a - b),

@@ -69,11 +69,11 @@ async function shop(t: ExecutionContext, store: Store | Promise<Store> = storeOf
      * Starts a request and waits until it has read its session. The returned function finishes it.
      */
     async beginSlow(cookie: string, query = ''): Promise<() => Promise<string>> {
-      const answered = ask(`/slow${query}`, cookie);
+      const responded = ask(`/slow${query}`, cookie);
       const [end] = await once(app, 'slow');
       return () => {
         end();
-        return answered;
+        return responded;
       };
     },
   };

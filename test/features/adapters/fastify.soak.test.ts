@@ -89,12 +89,12 @@ test.serial(
     for (const logout of ['destroy', 'regenerate', 'forget', 'clear']) {
       for (const slow of ['read', 'tag']) {
         const { cookie } = await ask(host, 'login');
-        const answered = ask(guest, `${slow}?hold`, cookie);
+        const responded = ask(guest, `${slow}?hold`, cookie);
         await once(guest.child, 'message');
         const after = await ask(host, logout, cookie);
         guest.child.send('continue');
 
-        t.is((await answered).session.user, 'ann');
+        t.is((await responded).session.user, 'ann');
         for (const one of [cookie, after.cookie]) {
           t.is((await ask(host, 'read', one)).session.user, undefined, `${logout}, ${slow}`);
         }

@@ -123,7 +123,7 @@ test("the HTML report of a failed seed shows the cache calls, but not the cache'
   const data = /id="data">(.*?)<\/script>/s.exec(readFileSync(page, 'utf8'))[1];
   const { rows } = lanesOf(JSON.parse(data).recording.events);
   t.deepEqual(
-    rows.filter(({ lane, kind }) => lane === 0 && kind !== 'answer').map(({ text }) => text),
+    rows.filter(({ lane, kind }) => lane === 0 && kind !== 'response').map(({ text }) => text),
     [
       "pages.getOrLoad('/', { tags: [ 'price' ] })",
       "get('price')",

@@ -56,11 +56,11 @@ soak(
 
     const even = ids.filter((_, at) => at % 2 === 0);
     const cancel = (own) => Promise.all(even.map((id) => own.cancel(id)));
-    const answers = await Promise.all(['a', 'b', 'c'].map((name) => on(name, cancel)));
+    const responses = await Promise.all(['a', 'b', 'c'].map((name) => on(name, cancel)));
     await settle();
 
     t.deepEqual(
-      even.map((_, at) => answers.filter((list) => list[at]).length),
+      even.map((_, at) => responses.filter((list) => list[at]).length),
       Array(10).fill(1),
     );
     t.deepEqual(
@@ -80,12 +80,12 @@ soak(
     await queue.add('backoff', { id: 'backoff', backoffMs: 60_000 });
     await settle();
 
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       ['none', 'done', 'failed', 'backoff'].map(queue.cancel, queue),
     );
     await sleep(hourMs / 2);
 
-    t.deepEqual(answers, [false, false, false, true]);
+    t.deepEqual(responses, [false, false, false, true]);
     t.deepEqual([await queue.result('done'), await endOf(queue.result('failed'))], [7, 'no']);
     t.deepEqual(ran(), ['done', 'failed', 'backoff']);
   }),

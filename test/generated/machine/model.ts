@@ -125,10 +125,10 @@ function problemOfQuery(made: Made, applied: Applied[], calls: Made[]): string |
   const position = result.row?.position ?? -1;
   const last = applied[position];
   if (!isDeepStrictEqual(last?.row, result.row) || result.chars !== argumentOf(made).chars)
-    return 'a wrong answer';
-  if (last && timesOf(last.made).beginMs > endMs) return 'an answer from the future';
+    return 'a wrong response';
+  if (last && timesOf(last.made).beginMs > endMs) return 'a response from the future';
   const isStale = calls.some(
     ({ outcome }) => outcome.endMs < beginMs && outcome.result?.row?.position > position,
   );
-  return isStale && made.call.options.consistency !== 'stale' ? 'a stale answer' : undefined;
+  return isStale && made.call.options.consistency !== 'stale' ? 'a stale response' : undefined;
 }

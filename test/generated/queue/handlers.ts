@@ -57,15 +57,15 @@ async function finish(client: Client, job, run: string, { options, throws, next 
 function reporter(client: Client, job, run: string): (count: number) => Promise<void> {
   let last = 0;
   return (count) => {
-    let answered: Promise<void>;
+    let responded: Promise<void>;
     for (let left = job.progress ? count : 0; left > 0; left -= 1) {
       const serial = ++last;
       client.emit('progress', run, { serial, isLate: job.signal.aborted });
-      answered = outcomeOf(client, {}, () => job.progress(`${run}#${serial}`)).then((outcome) =>
+      responded = outcomeOf(client, {}, () => job.progress(`${run}#${serial}`)).then((outcome) =>
         client.emit('progressed', run, { serial, outcome }),
       );
     }
-    return answered;
+    return responded;
   };
 }
 

@@ -159,7 +159,7 @@ function shows(job: Job, { info: { dueAtMs, ...found }, isOfList }): boolean {
 }
 
 /** What `result(id)` settles with, if it does. */
-function answerOf(job: Job | undefined): object | undefined {
+function responseOf(job: Job | undefined): object | undefined {
   if (!job) return { error: 'RAFT_NO_JOB' };
   if (job.state !== 'failed' && (job.state !== 'completed' || job.run)) return undefined;
   return job.error ? { error: job.error } : { value: job.result };
@@ -249,7 +249,8 @@ const steps = {
     const jobs = read.isOfList ? [job, heir && { ...heir, state: 'waiting' }] : [currentOf(state)];
     return jobs.some((one) => one && shows(one, read)) ? [state] : [];
   },
-  result: (state: State, { result }) => (isSame(result, answerOf(currentOf(state))) ? [state] : []),
+  result: (state: State, { result }) =>
+    isSame(result, responseOf(currentOf(state))) ? [state] : [],
   marks: (state: State, { marks }) => (isSame(marks, state.marks) ? [state] : []),
 };
 

@@ -187,10 +187,10 @@ class QueueProgram implements Program {
       options,
       mergedStarts: openQueue && this.#commits?.startsAfter(sight.atMs - sight.limits.windowMs),
     });
-    const unanswered = runs.filter((run) => this.#awaitsAnswer(run));
+    const waiting = runs.filter((run) => this.#awaitsResponse(run));
     if (stalls.length === 0)
       await this.#readUnlisted([...states, 'completed'].flatMap((state) => sight[state]));
-    return [...stalls, ...unanswered.map(({ start }) => `no answer to a call of ${start.handle}`)];
+    return [...stalls, ...waiting.map(({ start }) => `no response to a call of ${start.handle}`)];
   }
 
   workers() {
@@ -351,7 +351,7 @@ class QueueProgram implements Program {
     return Math.max(worker.beginMs, (isHurt ? round.beginMs : atMs) - momentMs);
   }
 
-  #awaitsAnswer({ start, finishing, finished, progress }): boolean {
+  #awaitsResponse({ start, finishing, finished, progress }): boolean {
     const isCrash = ({ type, name, atMs }) =>
       type === 'crash' && name === start.name && atMs >= start.atMs;
     const isOpen = (finishing && !finished) || progress.some(({ outcome }) => !outcome);

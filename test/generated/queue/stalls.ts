@@ -98,7 +98,7 @@ function* ofJobs({ sight, history, runs }: Scene) {
     if (info.completedAt + keepMs < atMs) yield `${tokenOf(info)} outlasts its keepMs`;
   }
   for (const made of history.pending.filter(({ call }) => call.method === 'queue.result'))
-    if (!pending.some(({ id }) => id === made.call.args[0])) yield `no answer to ${lineOf(made)}`;
+    if (!pending.some(({ id }) => id === made.call.args[0])) yield `no response to ${lineOf(made)}`;
 }
 
 function* ofMetrics({ sight, history, runs, storedAt }: Scene) {

@@ -24,7 +24,7 @@ export interface Fleet {
 
 class Process {
   readonly #child;
-  readonly #answers = new Map<number, (outcome: Outcome) => void>();
+  readonly #responses = new Map<number, (outcome: Outcome) => void>();
   /** Resolves to the exit code when all its output is read. */
   readonly closed: Promise<number | null>;
   errors = '';
@@ -44,15 +44,15 @@ class Process {
     createInterface(child.stdout).on('line', (line) => {
       const { event, id, outcome } = messageIn(line);
       if (event) onEvent(event);
-      else this.#answers.get(id)?.(outcome);
+      else this.#responses.get(id)?.(outcome);
     });
   }
 
   perform(call: Call): Promise<Outcome> {
     this.isClosing ||= call.method === 'close';
     return new Promise((resolve) => {
-      const id = this.#answers.size;
-      this.#answers.set(id, resolve);
+      const id = this.#responses.size;
+      this.#responses.set(id, resolve);
       this.#child.send({ id, call }, () => {});
     });
   }

@@ -9,11 +9,11 @@ export type Fields = Partial<HistoryEvent>;
 export type Call = readonly [Fields, Fields];
 
 export function historyOf(calls: readonly Call[]): HistoryEvent[] {
-  return calls.flatMap(([request, answer], process): HistoryEvent[] => {
+  return calls.flatMap(([request, response], process): HistoryEvent[] => {
     const { op = 'get', key = request.range || request.steps ? '' : 'x' } = request;
     return [
       { process, type: 'invoke', op, key, ...request, time: 10 * process },
-      { process, type: 'ok', op, key, time: 10 * process + 5, ...answer },
+      { process, type: 'ok', op, key, time: 10 * process + 5, ...response },
     ];
   });
 }

@@ -21,22 +21,28 @@ import { type Call, historyOf } from './calls.ts';
 
 const mismatch = { type: 'fail', error: 'precondition' };
 const unknown = { type: 'info' };
-const set = (value: number, more = {}, answer = {}): Call => [
+const set = (value: number, more = {}, response = {}): Call => [
   { op: 'set', value, ...more },
-  answer,
+  response,
 ];
-const get = (value: number | null, answer = {}): Call => [{ op: 'get' }, { value, ...answer }];
-const steps = (list: object[], answer = {}): Call => [{ op: 'transaction', steps: list }, answer];
+const get = (value: number | null, response = {}): Call => [{ op: 'get' }, { value, ...response }];
+const steps = (list: object[], response = {}): Call => [
+  { op: 'transaction', steps: list },
+  response,
+];
 const list = (entry: object): Call => [{ op: 'entries', range: {} }, { entries: [entry] }];
-const by = (process: number, [request, answer]: Call, client?: string): Call => [
+const by = (process: number, [request, response]: Call, client?: string): Call => [
   { ...request, process, client },
-  { ...answer, process },
+  { ...response, process },
 ];
 const lock = (value: number, key = 'l'): Call => [{ op: 'lock', key }, { value }];
 const lockInDoubt: Call = [{ op: 'lock', key: 'l' }, unknown];
-const unlock = (value: number, answer = {}): Call => [{ op: 'unlock', key: 'l', value }, answer];
-const fenced = (token: number, answer = {}): Call =>
-  set(1, { fencedBy: { name: 'l', token } }, answer);
+const unlock = (value: number, response = {}): Call => [
+  { op: 'unlock', key: 'l', value },
+  response,
+];
+const fenced = (token: number, response = {}): Call =>
+  set(1, { fencedBy: { name: 'l', token } }, response);
 const write = { op: 'set', key: 'x', value: 1 };
 const ifAbsent = { ifAbsent: true };
 const pastRead = (revision: number): Call => [
@@ -97,9 +103,9 @@ const modeled: Record<string, readonly [right: Call[], wrong: Call[]]> = {
     by(0, lock(1), 'ann'),
     by(1, unlock(1), client),
   ]),
-  'a new process number after an unknown outcome': [unknown, {}].map((answer) => [
+  'a new process number after an unknown outcome': [unknown, {}].map((response) => [
     lock(1),
-    by(0, set(1, {}, answer)),
+    by(0, set(1, {}, response)),
     by(9, unlock(1)),
   ]),
   'the process whose unlock has an unknown outcome': [0, 1].map((process) => [
@@ -127,8 +133,8 @@ const modeled: Record<string, readonly [right: Call[], wrong: Call[]]> = {
       { op: 'delete', key: 'x', ifRevision },
     ]),
   ]),
-  'ifPresent in a step': [mismatch, {}].map((answer) => [
-    steps([{ ...write, ifPresent: true, ifRevision: null }], answer),
+  'ifPresent in a step': [mismatch, {}].map((response) => [
+    steps([{ ...write, ifPresent: true, ifRevision: null }], response),
   ]),
   'the token of a fenced write': [1, 2].map((token) => [lock(1), fenced(token)]),
   'a write that is fenced before its lock is taken': [

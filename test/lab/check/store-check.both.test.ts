@@ -41,11 +41,11 @@ type Line = readonly [number, number, OperationName, Fields, Fields];
 
 function historyOf(lines: readonly Line[]): HistoryEvent[] {
   return lines
-    .flatMap(([from, to, op, request, answer], process): HistoryEvent[] => {
+    .flatMap(([from, to, op, request, response], process): HistoryEvent[] => {
       const { key = '' } = request;
       return [
         { process, type: 'invoke', op, key, ...request, time: from },
-        { process, type: 'ok', op, key, ...answer, time: to },
+        { process, type: 'ok', op, key, ...response, time: to },
       ];
     })
     .sort((one, other) => Number(one.time) - Number(other.time));

@@ -99,11 +99,11 @@ class Drawing {
     this.#after(100, () => {
       const isUnknown = this.#prng.chance(this.#shape.infoRate);
       this.#isLost = isUnknown && this.#prng.chance(0.5);
-      const { request, answer } = this.#act(op);
+      const { request, response } = this.#act(op);
       const event = { process, op, key: '', ...request };
       this.#events.push({ ...event, type: 'invoke', time: invokedAt });
       const { key } = event;
-      const end: Untimed = isUnknown ? { type: 'info', error: 'RAFT_TIMEOUT' } : answer;
+      const end: Untimed = isUnknown ? { type: 'info', error: 'RAFT_TIMEOUT' } : response;
       this.#after(100, () => {
         this.#events.push({ process, op, key, type: 'ok', ...end, time: this.#now });
         if (isUnknown) this.#process += 1;
@@ -114,7 +114,7 @@ class Drawing {
   }
 
   /** Generates an operation and applies it immediately, unless its request gets lost. */
-  #act(op: DrawnOperation): { readonly request: Untimed; readonly answer: Untimed } {
+  #act(op: DrawnOperation): { readonly request: Untimed; readonly response: Untimed } {
     const prng = this.#prng;
     const key = `k${prng.int(1, this.#shape.keys)}`;
     this.#value += 1;
@@ -123,7 +123,7 @@ class Drawing {
     const near = (revision: number): number => (prng.chance(0.8) ? revision : revision + 1);
     switch (op) {
       case 'get':
-        return { request: { key }, answer: { value: entry?.value ?? null } };
+        return { request: { key }, response: { value: entry?.value ?? null } };
       case 'set': {
         const extra = prng.pick([
           {},
@@ -151,7 +151,7 @@ class Drawing {
       case 'revoke': {
         const leaseId = prng.pick([...this.#leases, 'none']);
         if (!this.#isLost) this.#store.revoke(leaseId);
-        return { request: { key: leaseId }, answer: {} };
+        return { request: { key: leaseId }, response: {} };
       }
       case 'transaction': {
         const other = `m${prng.int(1, this.#shape.keys)}`;
@@ -168,7 +168,7 @@ class Drawing {
         return this.#write({ steps }, ...steps);
       }
       case 'count':
-        return { request: { range: {} }, answer: { value: this.#store.list({}).length } };
+        return { request: { range: {} }, response: { value: this.#store.list({}).length } };
       default:
         return this.#read();
     }
@@ -181,7 +181,7 @@ class Drawing {
     return { leaseId };
   }
 
-  #read(): { readonly request: Untimed; readonly answer: Untimed } {
+  #read(): { readonly request: Untimed; readonly response: Untimed } {
     const prng = this.#prng;
     const range = prng.pick<SeenRange>([{}, { prefix: 'm' }, { gt: 'k1', lte: 'k3' }]);
     const isPast = this.#store.keepsPast && prng.chance(0.3);
@@ -191,18 +191,18 @@ class Drawing {
     const found = this.#store.list(range, revision);
     const entries = (reverse ? found.reverse() : found).slice(0, limit);
     const request = { range, limit, reverse, ...(isPast ? { revision } : {}) };
-    return { request: request as Untimed, answer: { entries } };
+    return { request: request as Untimed, response: { entries } };
   }
 
   #write(
     request: Untimed,
     ...steps: readonly SeenStep[]
-  ): { readonly request: Untimed; readonly answer: Untimed } {
+  ): { readonly request: Untimed; readonly response: Untimed } {
     const { ifRevision, ...others } = request;
     const isCas = 'expected' in request;
     const check = { op: 'check', key: request.key ?? '', revision: ifRevision ?? 0 } as const;
     const asked = isCas ? others : request;
-    if (this.#isLost) return { request: asked, answer: {} };
+    if (this.#isLost) return { request: asked, response: {} };
     const ttl = request.ttlMs === undefined ? undefined : `ttl ${this.#value}`;
     const withLease = steps.map((step) =>
       step.op === 'set' && ttl ? { ...step, leaseId: ttl } : step,
@@ -211,10 +211,10 @@ class Drawing {
       ifRevision === undefined ? withLease : [check, ...withLease],
     );
     if (ttl !== undefined) this.#after(500, () => this.#store.revoke(ttl), 500);
-    return { request: asked, answer: this.#answer(outcome, steps) };
+    return { request: asked, response: this.#respond(outcome, steps) };
   }
 
-  #answer({ succeeded, revision, results }: Outcome, steps: readonly SeenStep[]): Untimed {
+  #respond({ succeeded, revision, results }: Outcome, steps: readonly SeenStep[]): Untimed {
     const told = this.#shape.tells ? { revision } : {};
     if (!succeeded) return { type: 'fail', error: 'precondition', ...told };
     if (steps.length > 1) return { results, ...told };
@@ -283,9 +283,9 @@ export function spoil(
   events: readonly HistoryEvent[],
   { spoilsRevisions }: { readonly spoilsRevisions: boolean },
 ): HistoryEvent[] {
-  const answers = events.filter(({ type }) => type === 'ok' || type === 'fail');
-  if (answers.length === 0) return [...events];
-  const chosen = prng.pick(answers);
+  const responses = events.filter(({ type }) => type === 'ok' || type === 'fail');
+  if (responses.length === 0) return [...events];
+  const chosen = prng.pick(responses);
   const near = (number: number): number => Math.max(0, number + prng.pick([-2, -1, 1, 2]));
   const { value, revision, entries = [], results = [] } = chosen;
   const lies: Partial<HistoryEvent>[] = [];

@@ -107,7 +107,7 @@ export class FakeCluster implements ScriptCluster {
     this.calls.push('close');
   }
 
-  async #ask(node: string, key: string, answer: () => unknown): Promise<unknown> {
+  async #ask(node: string, key: string, respond: () => unknown): Promise<unknown> {
     this.#atOnce += 1;
     this.mostAtOnce = Math.max(this.mostAtOnce, this.#atOnce);
     try {
@@ -115,7 +115,7 @@ export class FakeCluster implements ScriptCluster {
       if (scripted !== undefined) return await scripted();
       if (!this.#reachesMajority(node)) await this.#clock.after(2_000);
       if (!this.#reachesMajority(node)) throw new RaftError('RAFT_NO_QUORUM', 'no majority');
-      return answer();
+      return respond();
     } finally {
       this.#atOnce -= 1;
     }

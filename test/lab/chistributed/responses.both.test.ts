@@ -90,15 +90,15 @@ test('a request without -k gets an error from the node, and its key is printed a
 });
 
 test('a response with a wrong key or value causes a warning and completes the request', async (t) => {
-  const answer = (id: number, message: object): string =>
+  const respond = (id: number, message: object): string =>
     `send_msg ${JSON.stringify({ destination: 'node-2', id, ...message })}`;
   const { stdout, stderr } = await transcribeLines(
     [
       ...all,
       ...['get -n node-1 -k A', 'set -n node-1 -k B -v 5', 'set -n node-1 -k C -v 5'],
-      answer(1, { type: 'get', key: 'A2' }),
-      answer(2, { type: 'set', key: 'B', value: 5 }),
-      answer(3, { type: 'set', key: 'C2', value: '5' }),
+      respond(1, { type: 'get', key: 'A2' }),
+      respond(2, { type: 'set', key: 'B', value: 5 }),
+      respond(3, { type: 'set', key: 'C2', value: '5' }),
       'wait -t 1',
     ],
     {

@@ -83,7 +83,7 @@ class FaultyStore {
   /** The expiry time of each TTL, by lease. */
   readonly #ends = new Map<string, number>();
   /** The first response to each named write, and the content of that write. */
-  readonly #answers = new Map<string, { write: string; result: unknown }>();
+  readonly #responses = new Map<string, { write: string; result: unknown }>();
   /** The waiters to wake after each change. */
   #watchers: (() => void)[] = [];
   #names = 0;
@@ -408,7 +408,7 @@ class FaultyStore {
     const forgets = once?.key
       ? this.#shows('idempotency key forgotten', 0.5)
       : this.#shows('named write done again');
-    const first = forgets ? undefined : this.#answers.get(name);
+    const first = forgets ? undefined : this.#responses.get(name);
     const write = JSON.stringify([args, once?.fingerprint]);
     if (first && first.write !== write && this.#defect !== 'another write under a used key') {
       throw new RaftError('RAFT_INVALID_OPTION', 'used', { details: { outcome: 'rejected' } });
@@ -416,7 +416,7 @@ class FaultyStore {
     const isKnown = first !== undefined;
     if (isKnown) once.onRepeat?.();
     const result = isKnown ? (first.result as T) : effect();
-    if (name && !isKnown && !Object(result).leavesKey) this.#answers.set(name, { write, result });
+    if (name && !isKnown && !Object(result).leavesKey) this.#responses.set(name, { write, result });
     // An increment does not return its revision.
     const { succeeded = true, revision = isKnown ? undefined : this.#entries.revision } =
       Object(result);

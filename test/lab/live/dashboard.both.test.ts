@@ -97,19 +97,19 @@ test.serial(
     cluster.on('configuration-changed', ({ configuration: { outgoing, voters } }) => {
       if (outgoing) told.push(`${outgoing} to ${voters}`);
     });
-    const answer = async (order: Order): Promise<string> => (await give(page.url, order)).text;
+    const respond = async (order: Order): Promise<string> => (await give(page.url, order)).text;
 
-    t.is(await answer({ order: 'add', isLearner: true }), 'Added n2 as a learner.');
+    t.is(await respond({ order: 'add', isLearner: true }), 'Added n2 as a learner.');
     t.is(
-      await answer({ order: 'remove', node: 'n1' }),
+      await respond({ order: 'remove', node: 'n1' }),
       'Could not remove n1. It is the only voter.',
     );
     t.is(
-      await answer({ order: 'promote', node: 'n1' }),
+      await respond({ order: 'promote', node: 'n1' }),
       'Could not promote n1. It is not a learner.',
     );
-    t.is(await answer({ order: 'promote', node: 'n2' }), 'Promoted n2 to a voter.');
-    t.is(await answer({ order: 'replace', node: 'n2' }), 'Replaced n2 with n3.');
+    t.is(await respond({ order: 'promote', node: 'n2' }), 'Promoted n2 to a voter.');
+    t.is(await respond({ order: 'replace', node: 'n2' }), 'Replaced n2 with n3.');
     t.like(await give(page.url, { order: 'remove', node: 'n2' }), { isDone: false });
     await cluster.removeNode('n1');
     const last = await viewer.sees(({ members, logs }) => {

@@ -15,16 +15,16 @@ test('the message for a rejected dashboard command mentions no API method', asyn
   await using cluster = await steadyCluster({ size: 1, threads: 0 });
   using broadcaster = new Broadcaster(cluster, { isAlwaysRecording: false, onEmpty: () => {} });
   await using controls = new Controls(cluster, broadcaster);
-  const answer = async (order: object) => (await controls.execute(order)).text;
-  await answer({ order: 'add', isLearner: true });
+  const respond = async (order: object) => (await controls.execute(order)).text;
+  await respond({ order: 'add', isLearner: true });
 
   t.is(
-    await answer({ order: 'lead', node: 'n2' }),
+    await respond({ order: 'lead', node: 'n2' }),
     "Cannot transfer leadership to 'n2', because it is a learner. Promote it to a voter first.",
   );
-  await answer({ order: 'crash', node: 'n2' });
+  await respond({ order: 'crash', node: 'n2' });
   t.is(
-    await answer({ order: 'call', node: 'n2', line: 'set x 1' }),
+    await respond({ order: 'call', node: 'n2', line: 'set x 1' }),
     'n2 is down. No other node was tried, because you selected only this one.',
   );
   for (const order of [

@@ -7,7 +7,7 @@ export interface Asked {
   readonly body?: string;
 }
 
-export interface Answered {
+export interface HttpResponse {
   readonly status: number | undefined;
   readonly headers: IncomingMessage['headers'];
   readonly text: string;
@@ -25,7 +25,7 @@ export function begin(
   });
 }
 
-export async function ask(url: string | URL, asked?: Asked): Promise<Answered> {
+export async function ask(url: string | URL, asked?: Asked): Promise<HttpResponse> {
   const response = await begin(url, asked);
   let text = '';
   for await (const chunk of response.setEncoding('utf8')) text += chunk;

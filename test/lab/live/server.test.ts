@@ -33,10 +33,10 @@ test('a request with the token can load the page and send a command', async (t) 
   const { url, order, orders } = await serve(t);
 
   const page = await ask(url);
-  const answer = await ask(order, { method: 'POST', body: '{"order":"check"}' });
+  const response = await ask(order, { method: 'POST', body: '{"order":"check"}' });
 
   t.like(page, { status: 200, text: html });
-  t.like(answer, { status: 200, text: '{"isDone":true,"text":"done"}' });
+  t.like(response, { status: 200, text: '{"isDone":true,"text":"done"}' });
   t.deepEqual(orders, [{ order: 'check' }]);
 });
 

@@ -14,9 +14,9 @@ export function storeClient(url: string): StoreClient {
     JSON.parse((await ask(pathOf(url, path), { method: 'POST', body: JSON.stringify(json) })).text);
   return {
     ask: async (part, question) => {
-      const { isDone, answer, text } = await post('/store', { part, ...question });
+      const { isDone, answer: response, text } = await post('/store', { part, ...question });
       if (!isDone) throw new Error(text);
-      return answer;
+      return response;
     },
     order: (order) => post('/order', order),
   };

@@ -228,11 +228,11 @@ test('a load continues when some responses are lost, and verifies without lost o
   let writes = 0;
   cluster.reaction = () => {
     writes += 1;
-    return writes % 3 === 2 ? 'lose-answer' : 'answer';
+    return writes % 3 === 2 ? 'lose-response' : 'respond';
   };
 
   const report = await finish(cluster, start(cluster, { outstanding: 1, keys: 4 }));
-  cluster.reaction = () => 'answer';
+  cluster.reaction = () => 'respond';
 
   t.true(report.operations > 0);
   const { acknowledged } = report.writeRecord;
@@ -244,11 +244,11 @@ test('verifyLoad() does not report writes with an unknown outcome as lost or as 
   let writes = 0;
   cluster.reaction = () => {
     writes += 1;
-    return writes > 10 ? 'lose-answer' : 'answer';
+    return writes > 10 ? 'lose-response' : 'respond';
   };
 
   const report = await finish(cluster, start(cluster, { outstanding: 1, keys: 1 }));
-  cluster.reaction = () => 'answer';
+  cluster.reaction = () => 'respond';
 
   t.true((report.errors['RAFT_TIMEOUT'] ?? 0) > 0);
   t.true(report.writeRecord.unknown.length > 0);

@@ -61,32 +61,32 @@ test('verification counts a missing acknowledged write as lost, and a stored rej
 });
 
 /** A fake store whose writes stay pending until the test resolves them. */
-function hesitant(): { store: Store; answers: ((result: { index: number }) => void)[] } {
-  const answers: ((result: { index: number }) => void)[] = [];
+function hesitant(): { store: Store; responses: ((result: { index: number }) => void)[] } {
+  const responses: ((result: { index: number }) => void)[] = [];
   const set = (): Promise<{ index: number }> =>
     new Promise((resolve) => {
-      answers.push(resolve);
+      responses.push(resolve);
     });
-  return { store: { set } as unknown as Store, answers };
+  return { store: { set } as unknown as Store, responses };
 }
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 test('nextAcknowledged() resolves only for a write that was sent after it was called', async (t) => {
-  const { store, answers } = hesitant();
+  const { store, responses } = hesitant();
   using load = new SteadyLoad({ store, rate: 1_000, signal });
-  while (answers.length === 0) await turn();
+  while (responses.length === 0) await turn();
   let isResolved = false;
 
   const resumed = load.nextAcknowledged().then(() => {
     isResolved = true;
   });
-  for (const answer of answers.splice(0)) answer({ index: 1 });
+  for (const respond of responses.splice(0)) respond({ index: 1 });
   await turn();
   t.false(isResolved);
 
-  while (answers.length === 0) await turn();
-  for (const answer of answers.splice(0)) answer({ index: 2 });
+  while (responses.length === 0) await turn();
+  for (const respond of responses.splice(0)) respond({ index: 2 });
   await resumed;
   t.true(isResolved);
 });
@@ -102,12 +102,12 @@ test('a pending wait for an acknowledgement rejects when the load is aborted', a
 });
 
 test('takeLongestGapMs() returns the longest gap between acknowledged writes, and then resets it', async (t) => {
-  const { store, answers } = hesitant();
+  const { store, responses } = hesitant();
   using load = new SteadyLoad({ store, rate: 1_000, signal });
   const beganMs = systemClock.nowMs();
-  while (answers.length === 0 || systemClock.nowMs() < beganMs + 20) await turn();
+  while (responses.length === 0 || systemClock.nowMs() < beganMs + 20) await turn();
 
-  for (const answer of answers.splice(0)) answer({ index: 1 });
+  for (const respond of responses.splice(0)) respond({ index: 1 });
   await turn();
 
   t.true(load.takeLongestGapMs() >= 20);
@@ -115,17 +115,17 @@ test('takeLongestGapMs() returns the longest gap between acknowledged writes, an
 });
 
 test('a write is counted in the benchmark stage in which its response arrived', async (t) => {
-  const { store, answers } = hesitant();
+  const { store, responses } = hesitant();
   using load = new SteadyLoad({ store, outstanding: 2, signal });
 
   load.begin('first');
-  answers[0]?.({ index: 1 });
+  responses[0]?.({ index: 1 });
   await turn();
   load.begin('second');
-  for (const answer of answers.slice(1)) answer({ index: 2 });
+  for (const respond of responses.slice(1)) respond({ index: 2 });
   await turn();
   load.begin();
-  for (const answer of answers) answer({ index: 3 });
+  for (const respond of responses) respond({ index: 3 });
   await turn();
 
   t.is(load.figures('first').writes, 1);

@@ -35,7 +35,7 @@ test("a call's response gets a separate row if other events happen while the cal
       [0, 'fault', 'a is paused', undefined, [0]],
       [1, 'call', 'get y', '1', [0]],
       [0, 'healed', 'a is no longer paused', undefined, []],
-      [0, 'answer', 'get x', '1', []],
+      [0, 'response', 'get x', '1', []],
     ],
   );
 });

@@ -40,13 +40,13 @@ async function start(t: ExecutionContext, size: number, options: ScenarioOptions
       const attempt = lab.begin(goal);
       await until(() => attempt.isDone);
     },
-    async answer<T>(call: Promise<T>): Promise<T> {
+    async complete<T>(call: Promise<T>): Promise<T> {
       let isOver = false;
-      const answer = call.finally(() => {
+      const response = call.finally(() => {
         isOver = true;
       });
       await until(() => isOver);
-      return answer;
+      return response;
     },
     cut: (ids: string[]) => world.partition({ kind: 'isolate', nodes: ids }, { mode: 'drop' }),
   };
@@ -60,16 +60,16 @@ async function start(t: ExecutionContext, size: number, options: ScenarioOptions
 test.serial(
   'the membership and the deduplication of retried writes survive two log compactions and a restart',
   async (t) => {
-    const { world, at, agree, answer, change, until } = await start(t, 3, small);
+    const { world, at, agree, complete, change, until } = await start(t, 3, small);
     const [{ store, clock }] = world.clients;
     const pay = { op: 'increment', key: 'sum', value: 5, writeName: 'payment' } as const;
     await change({ voters: [world.addNode().id], learners: [world.addNode().id], gone: ['n3'] });
-    const first = await answer(new Caller(store, clock).execute(pay, {}));
+    const first = await complete(new Caller(store, clock).execute(pay, {}));
     const { log } = world.slots.withId('n2').storage;
     for (let round = 0; round < 2; round += 1) {
       const { lastIndex } = log;
       for (let count = 0; count < 500 && log.firstIndex <= lastIndex; count += 1) {
-        await answer(world.set('k', 'x'.repeat(2_000), {}));
+        await complete(world.set('k', 'x'.repeat(2_000), {}));
       }
       t.true(log.firstIndex > lastIndex);
     }
@@ -82,10 +82,10 @@ test.serial(
     await agree();
     world.transferLeadership('n2');
     await until(() => world.status().leaderId === 'n2');
-    const again = await answer(new Caller(store, clock).execute(pay, {}));
-    t.is(first.answer.type, 'ok');
-    t.deepEqual(again.answer, first.answer);
-    t.is(await answer(world.get('sum', {})), 5);
+    const again = await complete(new Caller(store, clock).execute(pay, {}));
+    t.is(first.response.type, 'ok');
+    t.deepEqual(again.response, first.response);
+    t.is(await complete(world.get('sum', {})), 5);
   },
 );
 
@@ -98,8 +98,8 @@ for (const { size, gone, voters } of [
     test.serial(
       `a change to the voters ${voters} commits nothing while the new voters are unreachable, and then completes under ${how} @slow`,
       async (t) => {
-        const { world, at, agree, answer, begin, change, cut, pass } = await start(t, size);
-        await answer(world.set('k', 0, {}));
+        const { world, at, agree, complete, begin, change, cut, pass } = await start(t, size);
+        await complete(world.set('k', 0, {}));
         const added = [world.addNode().id, world.addNode().id];
         await change({ learners: added });
         await agree();
@@ -120,11 +120,11 @@ for (const { size, gone, voters } of [
         t.is(world.invariants.clusterHistory.commitIndex, commitIndex);
         t.is(at('n1').raft.currentTerm > currentTerm, restartsLeader);
         partition.release();
-        await answer(write);
+        await complete(write);
         await agree();
         t.deepEqual(world.members.ids, voters);
         for (const id of voters) t.deepEqual(at(id).raft.configuration, { voters, learners: [] });
-        t.is(await answer(world.get('k', {})), 1);
+        t.is(await complete(world.get('k', {})), 1);
       },
     );
   }
@@ -159,8 +159,8 @@ test.serial(
 test.serial(
   'a new node reuses the internal ids of a removed node, but gets a new name',
   async (t) => {
-    const { world, agree, answer, change } = await start(t, 3);
-    await answer(world.set('k', 1, {}));
+    const { world, agree, complete, change } = await start(t, 3);
+    await complete(world.set('k', 1, {}));
     await change({ gone: ['n1'] });
     await agree();
 
@@ -168,32 +168,32 @@ test.serial(
     await change({ voters: [node.id] });
 
     t.like(node.row, { id: 'n4', slot: 0, actor: 1, incarnationsBefore: 1 });
-    t.is(await answer(world.get('k', { node: 'n4' })), 1);
+    t.is(await complete(world.get('k', { node: 'n4' })), 1);
   },
 );
 
 test.serial(
   'settle() reports a write with once: { session } as not applied, after the crashed node that it was sent to is removed',
   async (t) => {
-    const { world, agree, answer, change } = await start(t, 3);
-    await answer(world.set('other', 1, {}));
+    const { world, agree, complete, change } = await start(t, 3);
+    await complete(world.set('other', 1, {}));
     world.crash(['n3']);
     const options = { node: 'n3', once: { session: 'payment', serial: 1 } };
-    const error = await answer(world.set('k', 1, options).catch((reason) => reason));
+    const error = await complete(world.set('k', 1, options).catch((reason) => reason));
     await change({ gone: ['n3'] });
     await agree();
 
     // The first write of the client's default session also has the serial number 1.
-    t.like(await answer(error.settle()), { done: false });
-    t.is(await answer(world.get('k', {})), undefined);
+    t.like(await complete(error.settle()), { done: false });
+    t.is(await complete(world.get('k', {})), undefined);
   },
 );
 
 soak('a node that crashes while receiving a snapshot can be removed (openraft #808)', async (t) => {
-  const { world, at, agree, answer, change, until } = await start(t, 3, small);
+  const { world, at, agree, complete, change, until } = await start(t, 3, small);
   world.crash(['n3']);
   for (let count = 0; count < 60; count += 1) {
-    await answer(world.set(`k${count % 8}`, 'x'.repeat(2_000), {}));
+    await complete(world.set(`k${count % 8}`, 'x'.repeat(2_000), {}));
   }
   world.restart(['n3']);
   await until(() => at('n1').raft.status().progress.n3.snapshot?.offset > 0);
@@ -209,13 +209,13 @@ soak('a node that crashes while receiving a snapshot can be removed (openraft #8
 });
 
 soak('a new member that never responds does not delay any write (EastGuard #150)', async (t) => {
-  const { world, at, answer, begin, pass } = await start(t, 3);
+  const { world, at, complete, begin, pass } = await start(t, 3);
   world.crash(['n3', world.addNode().id]);
 
   begin({ voters: ['n4'], isHasty: false });
   await pass(2_000);
 
-  await answer(world.set('k', 1, {}));
+  await complete(world.set('k', 1, {}));
   t.deepEqual(at('n1').raft.configuration, { voters: ['n1', 'n2', 'n3'], learners: ['n4'] });
 });
 
@@ -242,10 +242,10 @@ soak(
 soak(
   'a cluster of fifteen nodes keeps its data while its leader is replaced twenty times',
   async (t) => {
-    const { world, agree, answer, change, until } = await start(t, 3, small);
+    const { world, agree, complete, change, until } = await start(t, 3, small);
     const make = (count: number): string[] =>
       Array.from({ length: count }, () => world.addNode().id);
-    await answer(world.set('k', 1, {}));
+    await complete(world.set('k', 1, {}));
     await change({ voters: make(6), learners: make(6) });
 
     for (let round = 0; round < 20; round += 1) {
@@ -257,6 +257,6 @@ soak(
 
     t.is(world.nodes.length, 15);
     t.is(world.slots.ever.length, 35);
-    t.is(await answer(world.get('k', { node: 'n35' })), 1);
+    t.is(await complete(world.get('k', { node: 'n35' })), 1);
   },
 );

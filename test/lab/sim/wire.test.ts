@@ -31,7 +31,7 @@ function createBench(latencies: number[] = []): Bench {
     clients: [{ id: 'c1', actor: 100 }],
     seed: 1,
     drawLatencyMs: () => latencies.shift() ?? 1,
-    capacity: { controlBytes: 64, bulkBytes: 256, answerBytes: 16 },
+    capacity: { controlBytes: 64, bulkBytes: 256, responseBytes: 16 },
     deliver: (frame) => arrived.push(frame),
     sent: () => {},
     ring: () => {},

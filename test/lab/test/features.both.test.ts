@@ -50,7 +50,7 @@ test("the failure page lists queue calls and job attempts, but none of the queue
   });
 
   const rows = lanesOf(JSON.parse(dataOf(page)).recording.events)?.rows ?? [];
-  const own = rows.filter(({ lane, kind }) => lane === 0 && kind !== 'answer');
+  const own = rows.filter(({ lane, kind }) => lane === 0 && kind !== 'response');
   const job = "{ to: 'ann' }, { id: 'm' }";
   t.deepEqual(
     own.map(({ text }) => text),

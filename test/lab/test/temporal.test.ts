@@ -3,7 +3,7 @@ import test from 'ava';
 import { openCache } from '../../../src/features/cache/index.ts';
 import { openQueue } from '../../../src/features/queue/index.ts';
 import { FaultDurations } from '../../../src/lab/test/faults/fault-durations.ts';
-import { compareReplies, replyOf } from '../../../src/lab/test/machines/compare.ts';
+import { compareResponses, responseOf } from '../../../src/lab/test/machines/compare.ts';
 import { outline } from '../../protocol/values.ts';
 import { byHand } from './programs.ts';
 
@@ -97,8 +97,8 @@ test('a Temporal value or its string counts as a deadline that a long pause can 
 
 test('the results of two nodes count as different if they differ only in a Temporal value', (t) => {
   for (const wrap of [(at) => at, (at) => ({ list: [at] }), (at) => new Map([[1, at]])]) {
-    const [one, other] = [1n, 2n].map((ns) => replyOf(() => wrap(new Temporal.Instant(ns))));
+    const [one, other] = [1n, 2n].map((ns) => responseOf(() => wrap(new Temporal.Instant(ns))));
 
-    t.is(compareReplies(one, other), 'different');
+    t.is(compareResponses(one, other), 'different');
   }
 });

@@ -1,11 +1,11 @@
 /** Bugs that clients can observe: in reads, leader leases, sessions and responses. */
 import type { Mutant } from '../mutant.ts';
 import {
-  answeredLate,
   deposedWithinLease,
   handedOverWithinLease,
   overwritten,
   replacedInSleep,
+  respondedLate,
   stalledWithinLease,
 } from './pinned.ts';
 import { confirmedLate, replacedUnderWaiters, responsesWithoutSpace } from './pinned-logs.ts';
@@ -71,7 +71,7 @@ export const clients: readonly Mutant[] = [
       'the leader lease starts when a heartbeat response arrives, ' +
       'instead of when the heartbeat was sent',
     seen: 'openraft leader-lease; MicroRaft QueryPolicy',
-    scenario: answeredLate,
+    scenario: respondedLate,
     edits: [
       {
         file: 'raft/roles/leader.ts',
@@ -303,7 +303,7 @@ export const clients: readonly Mutant[] = [
     scenario: responsesWithoutSpace,
     edits: [
       {
-        file: 'replica/replies.ts',
+        file: 'replica/responses.ts',
         find: 'body: new Uint8Array(body)',
         replace: 'body: body.slice()',
       },

@@ -12,7 +12,7 @@ const weekMs = 7 * 86_400_000;
 function running(kind: PlannedProgram['kind'], ...faults: PlannedFault[]): Scenario {
   return {
     ...base,
-    options: { ...base.options, applyStepsMax: 3, keptAnswerBytes: 2 ** 17 },
+    options: { ...base.options, applyStepsMax: 3, keptResponseBytes: 2 ** 17 },
     operations: [],
     programs: [{ kind, count: 20, valueBytes: 0, pauseMs: 200 }],
     faults,
@@ -46,7 +46,7 @@ const scanned: Scenario = {
 
 const filled: Scenario = {
   ...running('filling'),
-  options: { ...base.options, storeBytesMax: 2 ** 14, keptAnswerBytes: 2 ** 17 },
+  options: { ...base.options, storeBytesMax: 2 ** 14, keptResponseBytes: 2 ** 17 },
   programs: [{ kind: 'filling', count: 20, valueBytes: 500, pauseMs: 400 }],
 };
 

@@ -103,7 +103,7 @@ export const partsTwice: Scenario = {
     entryBytesMax: 2 ** 14,
     logBytesMax: 2 ** 18,
     bulkBytes: 2 ** 17,
-    answerBytes: 2 ** 17,
+    responseBytes: 2 ** 17,
   },
   faults: [
     apart(1_000, 2_500, ['n3'], ['n1', 'n2']),

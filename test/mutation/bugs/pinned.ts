@@ -60,7 +60,7 @@ export const handedOverWithinLease: Scenario = {
 };
 
 /** Heartbeat responses are delayed, and the last ones arrive when there may be a new leader. */
-export const answeredLate: Scenario = {
+export const respondedLate: Scenario = {
   ...base,
   faults: [
     {

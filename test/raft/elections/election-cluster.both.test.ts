@@ -8,7 +8,7 @@
  */
 import type { Message } from '../../../src/raft/index.ts';
 import { soak, test } from '../../support/soak.ts';
-import { only, preVote, preVoteAnswer, vote } from '../harness/messages.ts';
+import { only, preVote, preVoteResponse, vote } from '../harness/messages.ts';
 import { TestNetwork } from '../harness/network.ts';
 import { follower } from '../harness/roles.ts';
 
@@ -245,11 +245,11 @@ test("pitfall 7: a granted pre-vote carries the requested term, a rejected one t
 test('pitfall 7: a stale pre-vote grant does not start a second campaign', (t) => {
   const node = follower({ preVote: true });
   node.tick(10);
-  const consent = preVoteAnswer({ term: 1 });
+  const consent = preVoteResponse({ term: 1 });
   node.step(consent);
   t.is(node.raft.role, 'candidate');
 
-  node.step(consent, preVoteAnswer({ term: 1, from: 'n3' }));
+  node.step(consent, preVoteResponse({ term: 1, from: 'n3' }));
   t.deepEqual([node.raft.role, node.raft.currentTerm], ['candidate', 1]);
   node.tick(10);
   t.is(node.raft.role, 'pre-candidate');
@@ -263,7 +263,7 @@ test('a granted pre-vote does not count as a vote (etcd TestCandidateDeliversPre
   node.isDiskSlow = true;
   node.tick(10);
 
-  node.step(preVoteAnswer({ term: 1 }), preVoteAnswer({ term: 1, from: 'n3' }));
+  node.step(preVoteResponse({ term: 1 }), preVoteResponse({ term: 1, from: 'n3' }));
   t.is(node.raft.role, 'candidate');
   node.step(vote({ term: 1 }));
   t.is(node.raft.role, 'candidate', 'the own vote is not stored yet');
@@ -325,15 +325,15 @@ test('a voter that has just restarted rejects pre-votes, because a leader may st
   net.node('n2').crash();
   net.node('n2').restart();
 
-  const answers: Message[] = [];
-  net.onArrival = (message) => answers.push(message);
+  const responses: Message[] = [];
+  net.onArrival = (message) => responses.push(message);
   net.cut('n1>n2', 'n1-n3');
   net.at('n2', (node) =>
     node.step(preVote({ term: 2, from: 'n3', to: 'n2', lastLogIndex: 9, lastLogTerm: 1 })),
   );
   net.settle();
 
-  t.is(only(answers, 'pre-vote-response')[0]?.granted, false);
+  t.is(only(responses, 'pre-vote-response')[0]?.granted, false);
 });
 
 test('no leader is elected if every node lacks an entry that is known to be committed', (t) => {

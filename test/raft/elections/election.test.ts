@@ -12,27 +12,27 @@ import { candidate, follower, leader, storedVote } from '../harness/roles.ts';
 const votersOf = (size: number): string[] => Array.from({ length: size }, (_, i) => `n${i + 1}`);
 
 /** Returns every combination of responses from `count` voters. */
-function answersOf(count: number): ('yes' | 'no' | 'silent')[][] {
+function responsesOf(count: number): ('yes' | 'no' | 'silent')[][] {
   if (count === 0) return [[]];
-  return answersOf(count - 1).flatMap((rest) =>
-    (['yes', 'no', 'silent'] as const).map((answer) => [...rest, answer]),
+  return responsesOf(count - 1).flatMap((rest) =>
+    (['yes', 'no', 'silent'] as const).map((response) => [...rest, response]),
   );
 }
 
 for (const size of [1, 3, 5]) {
   test(`in a cluster of ${size}, a candidate wins, loses or waits according to the majority of responses (etcd TestLeaderElectionInOneRoundRPC)`, (t) => {
-    for (const answers of answersOf(size - 1)) {
+    for (const responses of responsesOf(size - 1)) {
       const node = candidate({ voters: votersOf(size) });
 
-      for (const [i, answer] of answers.entries()) {
-        if (answer === 'silent') continue;
-        node.step(vote({ term: 1, from: `n${i + 2}`, granted: answer === 'yes' }));
+      for (const [i, response] of responses.entries()) {
+        if (response === 'silent') continue;
+        node.step(vote({ term: 1, from: `n${i + 2}`, granted: response === 'yes' }));
       }
 
-      const yes = 1 + answers.filter((answer) => answer === 'yes').length;
-      const no = answers.filter((answer) => answer === 'no').length;
+      const yes = 1 + responses.filter((response) => response === 'yes').length;
+      const no = responses.filter((response) => response === 'no').length;
       const lost = no * 2 > size ? 'follower' : 'candidate';
-      t.is(node.raft.role, yes * 2 > size ? 'leader' : lost, answers.join(' '));
+      t.is(node.raft.role, yes * 2 > size ? 'leader' : lost, responses.join(' '));
       t.is(node.raft.currentTerm, 1);
     }
   });

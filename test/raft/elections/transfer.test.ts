@@ -8,7 +8,7 @@ import test from 'ava';
 import {
   append,
   appended,
-  heartbeatAnswer,
+  heartbeatResponse,
   only,
   requestVote,
   timeoutNow,
@@ -233,7 +233,7 @@ test('a transfer detects that the last entries sent to its target were lost, and
   t.deepEqual([probe?.prevLogIndex, probe?.entries.length], [2, 0]);
   node.step(appended({ term: 1, success: false, prevLogIndex: 2, conflictIndex: 1 }));
   t.is(only(node.sent(), 'append-entries')[0]?.entries.length, 1);
-  node.step(appended({ term: 1, matchIndex: 2 }), heartbeatAnswer({ term: 1 }));
+  node.step(appended({ term: 1, matchIndex: 2 }), heartbeatResponse({ term: 1 }));
 
   t.is(progressOf(node, 'n2').matchIndex, 2);
   t.is(only(node.sent(), 'timeout-now').length, 1);

@@ -19,7 +19,7 @@ export const installSnapshot = (
   ...draft,
 });
 
-export const installAnswer = (
+export const installResponse = (
   draft: Draft<'install-snapshot-response'>,
 ): MessageOf<'install-snapshot-response'> => ({
   kind: 'install-snapshot-response',
@@ -56,7 +56,7 @@ export const preVote = (draft: Draft<'pre-vote'>): MessageOf<'pre-vote'> => ({
   ...draft,
 });
 
-export const preVoteAnswer = (
+export const preVoteResponse = (
   draft: Draft<'pre-vote-response'>,
 ): MessageOf<'pre-vote-response'> => ({
   kind: 'pre-vote-response',
@@ -109,7 +109,7 @@ export const heartbeat = (draft: Draft<'heartbeat'>): MessageOf<'heartbeat'> => 
   ...draft,
 });
 
-export const heartbeatAnswer = (
+export const heartbeatResponse = (
   draft: Draft<'heartbeat-response'>,
 ): MessageOf<'heartbeat-response'> => ({
   kind: 'heartbeat-response',
@@ -132,7 +132,7 @@ export const readIndex = (draft: Draft<'read-index'>): MessageOf<'read-index'> =
   ...draft,
 });
 
-export const readIndexAnswer = (
+export const readIndexResponse = (
   draft: Draft<'read-index-response'>,
 ): MessageOf<'read-index-response'> => ({
   kind: 'read-index-response',

@@ -39,7 +39,7 @@ test('a leader that removes itself is not counted in the quorum, and commits its
   net.propose('n1', 'behind');
   t.like(n1.raft.status(), { role: 'leader', commitIndex: 2, lastLogIndex: 4 });
 
-  const answer = {
+  const response = {
     kind: 'append-entries-response',
     from: 'n3',
     to: 'n1',
@@ -48,12 +48,12 @@ test('a leader that removes itself is not counted in the quorum, and commits its
     prevLogIndex: 2,
     lastLogIndex: 4,
   } as const;
-  n1.step({ ...answer, matchIndex: 3 });
+  n1.step({ ...response, matchIndex: 3 });
   t.like(n1.raft.status(), { role: 'leader', commitIndex: 3 });
   t.like(n1.propose('late'), { reason: 'transferring', leaderId: 'n2' });
   t.is(n1.raft.leaseReadIndex(), undefined);
 
-  n1.step({ ...answer, matchIndex: 4 });
+  n1.step({ ...response, matchIndex: 4 });
   t.is(n1.raft.role, 'follower');
   t.deepEqual(n1.texts, ['behind']);
   net.settle();

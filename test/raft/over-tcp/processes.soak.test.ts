@@ -32,10 +32,11 @@ async function startCluster(t: ExecutionContext) {
     for (const { id, child } of nodes) if (child.exitCode !== null) throw new Error(`${id} ended`);
     const operation = { ...request, process: events.length };
     record({ ...operation, type: 'invoke' });
-    const reply = await call(node.port, request);
-    const result = reply.outcome === 'ok' ? { value: reply.value } : { error: reply.reason };
-    record({ ...operation, ...result, type: eventTypes[reply.outcome] });
-    return reply.outcome === 'ok';
+    const response = await call(node.port, request);
+    const result =
+      response.outcome === 'ok' ? { value: response.value } : { error: response.reason };
+    record({ ...operation, ...result, type: eventTypes[response.outcome] });
+    return response.outcome === 'ok';
   }
 
   let turn = 0;

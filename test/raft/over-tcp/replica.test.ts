@@ -59,12 +59,12 @@ async function startWithWrites(t: ExecutionContext) {
   await node.elect(1);
   const writes = ['2', '3'].map((value) => node.replica.set('key', value));
   await setImmediate();
-  return { ...node, replies: () => Promise.all(writes.map(peek)) };
+  return { ...node, responses: () => Promise.all(writes.map(peek)) };
 }
 
 /** Resolves to the reply, or to 'pending' after one turn of the event loop. */
-function peek(reply: Promise<unknown>): Promise<unknown> {
-  return Promise.race([reply, setImmediate('pending')]);
+function peek(response: Promise<unknown>): Promise<unknown> {
+  return Promise.race([response, setImmediate('pending')]);
 }
 
 test('the TCP example rejects a write on a follower as not-leader, and names the leader once it knows one', async (t) => {
@@ -78,19 +78,19 @@ test('the TCP example rejects a write on a follower as not-leader, and names the
 });
 
 test('after a leader change, a pending write in the TCP example succeeds only if the entry committed at its index has its term', async (t) => {
-  const { deliver, replies } = await startWithWrites(t);
+  const { deliver, responses } = await startWithWrites(t);
   const next = { ...append, term: 2, prevLogIndex: 2, prevLogTerm: 1, entries: [entry(3, 2)] };
   await deliver(next);
-  t.deepEqual(await replies(), ['pending', 'pending']);
+  t.deepEqual(await responses(), ['pending', 'pending']);
 
   await deliver({ ...next, leaderCommit: 3 });
 
-  t.deepEqual(await replies(), [{ outcome: 'ok' }, replaced]);
+  t.deepEqual(await responses(), [{ outcome: 'ok' }, replaced]);
 });
 
 for (const winner of ['earlier', 'later']) {
   test(`when two pending writes share an index and the ${winner} one commits, the TCP example rejects the other`, async (t) => {
-    const { replica, deliver, elect, replies } = await startWithWrites(t);
+    const { replica, deliver, elect, responses } = await startWithWrites(t);
     await deliver({ ...append, term: 2, entries: [entry(1, 2)] });
     await elect(3); // The no-op of this term takes index 2, so the next write reuses index 3.
     const later = replica.set('key', '3');
@@ -102,27 +102,27 @@ for (const winner of ['earlier', 'later']) {
 
     const ok = { outcome: 'ok' };
     const expected = winner === 'earlier' ? [ok, ok, replaced] : [replaced, replaced, ok];
-    t.deepEqual([...(await replies()), await peek(later)], expected);
+    t.deepEqual([...(await responses()), await peek(later)], expected);
   });
 }
 
 test("the TCP example reports a pending write's outcome as unknown if a snapshot from the leader covers its index", async (t) => {
-  const { deliver, replies } = await startWithWrites(t);
+  const { deliver, responses } = await startWithWrites(t);
   const part = { kind: 'install-snapshot', offset: 0, bytes: Buffer.from('[]'), isLast: true };
 
   await deliver({ ...part, term: 2, snapshotIndex: 2, snapshotTerm: 2 });
 
-  t.deepEqual(await replies(), [{ outcome: 'unknown', reason: 'snapshot-installed' }, 'pending']);
+  t.deepEqual(await responses(), [{ outcome: 'unknown', reason: 'snapshot-installed' }, 'pending']);
 });
 
 test('the TCP example times out the writes of a leader that is cut off', async (t) => {
-  const { tick, replies } = await startWithWrites(t);
+  const { tick, responses } = await startWithWrites(t);
   await tick(timeoutTicks - 1);
-  t.deepEqual(await replies(), ['pending', 'pending']);
+  t.deepEqual(await responses(), ['pending', 'pending']);
 
   await tick(1);
 
-  t.deepEqual(await replies(), Array(2).fill({ outcome: 'unknown', reason: 'timeout' }));
+  t.deepEqual(await responses(), Array(2).fill({ outcome: 'unknown', reason: 'timeout' }));
 });
 
 test('the TCP example times out a read on a follower that learns which index to wait for, but is cut off before it gets there', async (t) => {

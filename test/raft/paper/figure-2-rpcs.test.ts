@@ -66,9 +66,9 @@ test('AppendEntries 1: reply false if term < currentTerm (Figure 2, §5.1)', (t)
 
   node.step(append({ term: 1, terms: [1] }));
 
-  const [answer] = only(node.sent(), 'append-entries-response');
-  t.is(answer?.success, false);
-  t.is(answer?.term, 2);
+  const [response] = only(node.sent(), 'append-entries-response');
+  t.is(response?.success, false);
+  t.is(response?.term, 2);
   t.deepEqual(node.terms, []);
 });
 
@@ -136,8 +136,8 @@ test('RequestVote 1: reply false if term < currentTerm (Figure 2, §5.1)', (t) =
 
   node.step(requestVote({ term: 1 }));
 
-  const [answer] = only(node.sent(), 'request-vote-response');
-  t.deepEqual([answer?.granted, answer?.term], [false, 2]);
+  const [response] = only(node.sent(), 'request-vote-response');
+  t.deepEqual([response?.granted, response?.term], [false, 2]);
 });
 
 for (const { votedFor, from, granted } of [

@@ -5,9 +5,9 @@ import {
   append,
   appended,
   heartbeat,
-  heartbeatAnswer,
+  heartbeatResponse,
   only,
-  preVoteAnswer,
+  preVoteResponse,
   requestVote,
   vote,
 } from '../harness/messages.ts';
@@ -30,9 +30,9 @@ const newer: Message[] = [
   heartbeat({ term: 7 }),
   requestVote({ term: 7 }),
   appended({ term: 7 }),
-  heartbeatAnswer({ term: 7 }),
+  heartbeatResponse({ term: 7 }),
   vote({ term: 7, granted: false }),
-  preVoteAnswer({ term: 7, granted: false }),
+  preVoteResponse({ term: 7, granted: false }),
 ];
 
 for (const message of newer) {

@@ -95,8 +95,8 @@ test('§5.3: a rejection names the conflicting term, so the leader skips that wh
 
   node.step(append({ term: 9, prev: [5, 8], terms: [9] }));
 
-  const [answer] = only(node.sent(), 'append-entries-response');
-  t.deepEqual([answer?.conflictIndex, answer?.conflictTerm], [5, 2]);
+  const [response] = only(node.sent(), 'append-entries-response');
+  t.deepEqual([response?.conflictIndex, response?.conflictTerm], [5, 2]);
   const other = leader({ terms: [1, 1, 1, 1, 8], hardState: { currentTerm: 8 } });
   other.step(
     appended({ term: 9, success: false, prevLogIndex: 5, conflictIndex: 5, conflictTerm: 2 }),

@@ -6,7 +6,7 @@
  * bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import { append, appended, heartbeat, only, readIndexAnswer } from '../harness/messages.ts';
+import { append, appended, heartbeat, only, readIndexResponse } from '../harness/messages.ts';
 import { TestNetwork } from '../harness/network.ts';
 import { TestNode } from '../harness/node.ts';
 import { follower, leader, progressOf } from '../harness/roles.ts';
@@ -241,7 +241,7 @@ test('a ReadIndex response advances the commit index, but only over verified ent
   const [request] = only(node.sent(), 'read-index');
 
   node.step(
-    readIndexAnswer({ term: 1, readId: request?.readId ?? 0, readIndex: 2, leaderCommit: 9 }),
+    readIndexResponse({ term: 1, readId: request?.readId ?? 0, readIndex: 2, leaderCommit: 9 }),
   );
 
   t.is(node.raft.commitIndex, 2);

@@ -7,7 +7,7 @@
  */
 import test from 'ava';
 import type { MessageOf } from '../../../src/raft/index.ts';
-import { append, appended, heartbeat, heartbeatAnswer, only } from '../harness/messages.ts';
+import { append, appended, heartbeat, heartbeatResponse, only } from '../harness/messages.ts';
 import { TestNetwork } from '../harness/network.ts';
 import type { TestNode } from '../harness/node.ts';
 import { follower, leader, progressOf } from '../harness/roles.ts';
@@ -15,10 +15,10 @@ import { follower, leader, progressOf } from '../harness/roles.ts';
 const basic = { preVote: false, checkQuorum: false };
 
 /** Returns the node's response to a single AppendEntries. */
-function answerOf(node: TestNode): MessageOf<'append-entries-response'> {
-  const [answer] = only(node.sent(), 'append-entries-response');
-  if (answer === undefined) throw new Error('no answer');
-  return answer;
+function responseOf(node: TestNode): MessageOf<'append-entries-response'> {
+  const [response] = only(node.sent(), 'append-entries-response');
+  if (response === undefined) throw new Error('no answer');
+  return response;
 }
 
 test('the leader in Figure 7 of the Raft paper makes all logs equal to its own (etcd TestLeaderSyncFollowerLog)', (t) => {
@@ -86,7 +86,7 @@ for (const { what, prev, terms, expected } of [
     node.step(append({ term: 3, prev, terms }));
 
     t.deepEqual(node.terms, [...expected]);
-    t.deepEqual(answerOf(node).matchIndex, prev[0] + terms.length);
+    t.deepEqual(responseOf(node).matchIndex, prev[0] + terms.length);
   });
 }
 
@@ -190,14 +190,14 @@ for (const { what, mine, theirs, probes } of [
     while (toOther.length > 0) {
       tried.push(...toOther.map(({ prevLogIndex }) => prevLogIndex));
       other.step(...toOther);
-      const answers = only(other.sent(), 'append-entries-response');
-      for (const { success, lastLogIndex, conflictIndex = 0, conflictTerm = 0 } of answers) {
+      const responses = only(other.sent(), 'append-entries-response');
+      for (const { success, lastLogIndex, conflictIndex = 0, conflictTerm = 0 } of responses) {
         if (success) continue;
         t.is(lastLogIndex, other.raft.lastLogIndex);
         t.is(other.raft.termAt(conflictIndex), conflictTerm);
       }
-      node.step(...answers);
-      toOther = only(node.sent(), 'append-entries').filter(() => answers.some((a) => !a.success));
+      node.step(...responses);
+      toOther = only(node.sent(), 'append-entries').filter(() => responses.some((a) => !a.success));
     }
 
     t.deepEqual(tried, probes);
@@ -211,7 +211,7 @@ test('a follower accepts AppendEntries whose prevLogIndex it has already compact
   node.step(append({ term: 4, prev: [3, 2], terms: [2, 3, 3, 4] }));
 
   t.deepEqual(node.terms, [3, 4]);
-  t.is(answerOf(node).matchIndex, 7);
+  t.is(responseOf(node).matchIndex, 7);
 });
 
 test('when messages are reordered, a stale rejection does not lower nextIndex (etcd …ReorderedMessage)', (t) => {
@@ -234,7 +234,7 @@ test('when messages are reordered, a stale rejection does not lower nextIndex (e
   const { matchIndex, nextIndex, state } = progressOf(node, 'n2');
   t.deepEqual([matchIndex, nextIndex, state], [2, 3, 'probe']);
   node.tick(2);
-  node.step(heartbeatAnswer({ term: 1 }));
+  node.step(heartbeatResponse({ term: 1 }));
   t.is(only(node.sent(), 'append-entries')[0]?.prevLogIndex, 2);
 });
 
@@ -301,6 +301,6 @@ for (const { prev, terms, expected, success } of [
     node.step(append({ term: 4, prev, terms }));
 
     t.deepEqual(node.terms, [...expected]);
-    t.is(answerOf(node).success, success);
+    t.is(responseOf(node).success, success);
   });
 }

@@ -202,7 +202,7 @@ for (const point of ['before saving', 'between saving and replying', 'after the 
     node.isDiskSlow = true;
     node.step(requestVote({ term: 1, from: 'n2' }));
     if (point !== 'before saving') node.flush();
-    const replies = point === 'after the reply' ? node.sent() : [];
+    const responses = point === 'after the reply' ? node.sent() : [];
 
     node.crash();
     node.sent();
@@ -213,7 +213,7 @@ for (const point of ['before saving', 'between saving and replying', 'after the 
     const [second] = only(node.sent(), 'request-vote-response');
     t.is(second?.granted, point === 'before saving');
     t.is(storedVote(node), point === 'before saving' ? 'n3' : 'n2');
-    t.is(replies.length, point === 'after the reply' ? 1 : 0);
+    t.is(responses.length, point === 'after the reply' ? 1 : 0);
   });
 }
 

@@ -8,7 +8,7 @@
  * numbered category of bugs in docs/internals/mutation-tests.md.
  */
 import test from 'ava';
-import { appended, heartbeatAnswer, only } from '../harness/messages.ts';
+import { appended, heartbeatResponse, only } from '../harness/messages.ts';
 import { TestNetwork } from '../harness/network.ts';
 import { encode, type TestNode } from '../harness/node.ts';
 import { follower, leader, progressOf } from '../harness/roles.ts';
@@ -79,7 +79,7 @@ test('with a full window, the leader sends one empty AppendEntries per heartbeat
   node.sent();
 
   node.tick(2);
-  node.step(heartbeatAnswer({ term: 1 }), heartbeatAnswer({ term: 1 }));
+  node.step(heartbeatResponse({ term: 1 }), heartbeatResponse({ term: 1 }));
 
   const probes = only(node.sent(), 'append-entries').filter(({ to }) => to === 'n2');
   t.deepEqual(
@@ -212,7 +212,7 @@ test('after a failed send, the leader sends that follower no entries until it re
   t.deepEqual(sentIndexes(node), []);
   node.tick(2);
   t.deepEqual(only(node.sent(), 'append-entries'), []);
-  node.step(heartbeatAnswer({ term: 1 }));
+  node.step(heartbeatResponse({ term: 1 }));
 
   t.deepEqual(sentIndexes(node), [[2, 3, 4, 5, 6, 7]]);
 });
@@ -282,7 +282,7 @@ test('pitfall 20: a follower that acknowledges index 0 after the log was compact
 
   node.step(appended({ term: 2, matchIndex: 0 }));
   t.notThrows(() => node.tick(2));
-  node.step(heartbeatAnswer({ term: 2 }));
+  node.step(heartbeatResponse({ term: 2 }));
 
   t.is(progressOf(node, 'n2').matchIndex, 0);
   t.is(progressOf(node, 'n2').state, 'snapshot');

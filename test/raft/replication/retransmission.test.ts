@@ -3,7 +3,7 @@
  * often on a link that has lost entries, and less often on one that is merely slow.
  */
 import test from 'ava';
-import { appended, heartbeatAnswer, only } from '../harness/messages.ts';
+import { appended, heartbeatResponse, only } from '../harness/messages.ts';
 import type { TestNode } from '../harness/node.ts';
 import { leader } from '../harness/roles.ts';
 
@@ -31,7 +31,7 @@ function loseEntry(node: TestNode): void {
 function resends(node: TestNode, heartbeats: number): number[] {
   node.sent();
   return Array.from({ length: heartbeats }, () => {
-    node.step(heartbeatAnswer({ term: 1 }));
+    node.step(heartbeatResponse({ term: 1 }));
     node.tick(2);
     return only(node.sent(), 'append-entries').map(({ entries }) => entries.length);
   }).flat();

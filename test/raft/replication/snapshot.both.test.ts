@@ -12,8 +12,8 @@ import { sized, test, times } from '../../support/soak.ts';
 import {
   append,
   appended,
-  heartbeatAnswer,
-  installAnswer,
+  heartbeatResponse,
+  installResponse,
   installSnapshot,
   only,
 } from '../harness/messages.ts';
@@ -37,7 +37,7 @@ test('§7: a follower that needs compacted entries is sent the snapshot, one par
 
   t.deepEqual(partsOf(node), [[5, 0]]);
   t.is(progressOf(node, 'n2').state, 'snapshot');
-  node.step(installAnswer({ term: 2, snapshotIndex: 5, nextOffset: 40 }));
+  node.step(installResponse({ term: 2, snapshotIndex: 5, nextOffset: 40 }));
   t.deepEqual(partsOf(node), [[5, 40]]);
   t.deepEqual(progressOf(node, 'n2').snapshot, { index: 5, offset: 40 });
   node.tick(2);
@@ -62,11 +62,11 @@ test('pitfall 26: a snapshot part is resent only once a rejection shows that it 
   t.deepEqual(partsOf(node), [[5, 0]]);
 
   node.tick(4);
-  node.step(heartbeatAnswer({ term: 2 }));
+  node.step(heartbeatResponse({ term: 2 }));
   t.deepEqual(partsOf(node), [], 'it may still be on its way');
   for (let i = 0; i < 4; i += 1) {
     node.tick(2);
-    node.step(heartbeatAnswer({ term: 2 }));
+    node.step(heartbeatResponse({ term: 2 }));
   }
   t.deepEqual(partsOf(node), [], 'heartbeats can overtake the part');
   node.step(appended({ ...refusal, prevLogIndex: 5 }));
@@ -78,9 +78,9 @@ test('pitfall 26: duplicate responses, and responses about another snapshot, cau
   node.step(appended(refusal));
   node.sent();
 
-  node.step(installAnswer({ term: 2, snapshotIndex: 5, nextOffset: 40 }));
-  node.step(installAnswer({ term: 2, snapshotIndex: 5, nextOffset: 40 }));
-  node.step(installAnswer({ term: 2, snapshotIndex: 4, nextOffset: 9 }));
+  node.step(installResponse({ term: 2, snapshotIndex: 5, nextOffset: 40 }));
+  node.step(installResponse({ term: 2, snapshotIndex: 5, nextOffset: 40 }));
+  node.step(installResponse({ term: 2, snapshotIndex: 4, nextOffset: 9 }));
 
   t.deepEqual(partsOf(node), [[5, 40]]);
 });
@@ -116,12 +116,12 @@ test('if the snapshot being sent is missing and there is no newer one, the leade
 
 test('if the snapshot being sent is missing and there is no newer one, the later retry starts at offset 0', (t) => {
   const node = leader(compacted);
-  node.step(appended(refusal), installAnswer({ term: 2, snapshotIndex: 5, nextOffset: 40 }));
+  node.step(appended(refusal), installResponse({ term: 2, snapshotIndex: 5, nextOffset: 40 }));
   node.sent();
 
   node.raft.snapshotGone('n2');
   node.tick(2);
-  node.step(heartbeatAnswer({ term: 2 }));
+  node.step(heartbeatResponse({ term: 2 }));
 
   t.deepEqual(partsOf(node), [[5, 0]]);
 });
@@ -156,7 +156,7 @@ test('pitfall 26: a leader retains the oldest snapshot that a responsive followe
   t.is(kept(), 5);
   node.tick();
   t.is(kept(), 7, 'n3 has been silent for longer than any election timeout');
-  node.step(heartbeatAnswer({ term: 2, from: 'n3' }));
+  node.step(heartbeatResponse({ term: 2, from: 'n3' }));
   t.is(kept(), 5);
 });
 
@@ -167,8 +167,8 @@ test('pitfall 26: a follower that has already committed past a snapshot acknowle
 
   node.step(installSnapshot({ term: 2, snapshotIndex: 2, bytes: encode('[]') }));
 
-  const [answer] = only(node.sent(), 'append-entries-response');
-  t.like(answer, { success: true, matchIndex: 3 });
+  const [response] = only(node.sent(), 'append-entries-response');
+  t.like(response, { success: true, matchIndex: 3 });
   t.is(node.installs, 0);
 });
 
@@ -316,8 +316,8 @@ test('pitfall 24: after an install, AppendEntries is accepted at or below the sn
 
     node.step(append({ term: 4, prev: [...prev], terms: [3, 3, 4] }));
 
-    const [answer] = only(node.sent(), 'append-entries-response');
-    t.is(answer?.success, isTaken, `${prev}`);
+    const [response] = only(node.sent(), 'append-entries-response');
+    t.is(response?.success, isTaken, `${prev}`);
   }
 });
 

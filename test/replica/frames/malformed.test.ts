@@ -7,7 +7,7 @@ import { batchField, batchHeaderBytes } from '../../../src/protocol/command.ts';
 import { clientFrame } from '../../../src/protocol/frames.ts';
 import { outcome } from '../../../src/protocol/outcome.ts';
 import { payloadOf, set } from '../../protocol/batches.ts';
-import { type Answer, Fleet, type FleetNode } from '../fleet.ts';
+import { type ClientResponse, Fleet, type FleetNode } from '../fleet.ts';
 
 function bytesOf(...batches: Parameters<typeof payloadOf>[0]): Buffer {
   const { bytes, end } = payloadOf(batches);
@@ -32,7 +32,7 @@ const nonsense: Readonly<Record<string, Buffer>> = {
   'a client id of NaN': bytesOf({ clientId: Number.NaN, commands: [set('a', 1)] }),
 };
 
-const malformed: Answer = { kind: 'refused', reason: 'malformed', leader: 0 };
+const malformed: ClientResponse = { kind: 'refused', reason: 'malformed', leader: 0 };
 
 for (const [name, body] of Object.entries(nonsense)) {
   test(`a leader rejects ${name}, and none of it reaches the log`, (t) => {
@@ -40,8 +40,8 @@ for (const [name, body] of Object.entries(nonsense)) {
     const leader = fleet.elect();
     const { lastLogIndex } = leader.replica.gauges;
 
-    const refusal = fleet.answer(fleet.send(leader.id, clientFrame.write, body));
-    const byProxy = fleet.answer(fleet.send(other(fleet).id, clientFrame.write, body));
+    const refusal = fleet.responseTo(fleet.send(leader.id, clientFrame.write, body));
+    const byProxy = fleet.responseTo(fleet.send(other(fleet).id, clientFrame.write, body));
 
     t.deepEqual(refusal, { ...malformed, leader: leader.actor });
     t.deepEqual(byProxy, { ...malformed, leader: leader.actor });
@@ -58,29 +58,33 @@ test('a malformed batch is rejected without affecting the valid batches that arr
   const bad = fleet.send(leader.id, clientFrame.write, damaged(batchField.count, 9));
   const last = fleet.set(leader.id, 'b', 2);
 
-  t.deepEqual(fleet.answer(first), { kind: 'ok', index: 2, outcomes: [outcome.ok] });
-  t.is(fleet.answer(bad).kind, 'refused');
-  t.deepEqual(fleet.answer(last), { kind: 'ok', index: 2, outcomes: [outcome.ok] });
+  t.deepEqual(fleet.responseTo(first), { kind: 'ok', index: 2, outcomes: [outcome.ok] });
+  t.is(fleet.responseTo(bad).kind, 'refused');
+  t.deepEqual(fleet.responseTo(last), { kind: 'ok', index: 2, outcomes: [outcome.ok] });
   fleet.until(() => fleet.nodes.every(({ machine }) => machine.size === 2));
 });
 
 test('a malformed read is rejected at any consistency level, and the replica keeps running', (t) => {
   const fleet = new Fleet();
   const leader = fleet.elect();
-  fleet.answer(fleet.set(leader.id, 'a', 1));
+  fleet.responseTo(fleet.set(leader.id, 'a', 1));
 
   for (const consistency of [0, 1, 2]) {
     for (const body of [...Object.values(nonsense), good]) {
       const frame = Buffer.concat([Buffer.alloc(8, 0), body]);
       frame.writeUInt32LE(consistency, 0);
-      const answer = fleet.answer(fleet.send(leader.id, clientFrame.read, frame));
-      if (answer.kind === 'refused') t.is(answer.reason, 'malformed');
+      const response = fleet.responseTo(fleet.send(leader.id, clientFrame.read, frame));
+      if (response.kind === 'refused') t.is(response.reason, 'malformed');
       else
-        t.deepEqual(answer.kind === 'values' && answer.values, [undefined], 'a write is no read');
+        t.deepEqual(
+          response.kind === 'values' && response.values,
+          [undefined],
+          'a write is no read',
+        );
     }
   }
-  t.is(fleet.answer(fleet.send(leader.id, clientFrame.read, Buffer.alloc(3))).kind, 'refused');
-  const read = fleet.answer(fleet.get(leader.id, ['a']));
+  t.is(fleet.responseTo(fleet.send(leader.id, clientFrame.read, Buffer.alloc(3))).kind, 'refused');
+  const read = fleet.responseTo(fleet.get(leader.id, ['a']));
   t.deepEqual(read.kind === 'values' && read.values, [1]);
 });
 

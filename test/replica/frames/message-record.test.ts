@@ -34,7 +34,7 @@ const commands = [
 const append = { term: 3, prevLogIndex: 4, prevLogTerm: 2 };
 const rest = { leaderCommit: 4, replicatedByAll: 1 };
 const beat = { leaderCommit: 4, replicatedByAll: 1, sentAt: 70, isResting: true };
-const answer = { success: false, matchIndex: 0, prevLogIndex: 9, lastLogIndex: 6 };
+const response = { success: false, matchIndex: 0, prevLogIndex: 9, lastLogIndex: 6 };
 
 /** Examples of every record type, each with the kind of Raft message that it represents. */
 const records: readonly (readonly [Message['kind'], MessageRecord['type'], object])[] = [
@@ -46,11 +46,11 @@ const records: readonly (readonly [Message['kind'], MessageRecord['type'], objec
   ],
   ['heartbeat', 'appendEntries', { term: 3, entries: [], ...beat }],
   ['heartbeat', 'roundTrip', { term: 3, readId: 8, ...beat }],
-  ['append-entries-response', 'appendEntriesResponse', { term: 3, ...answer }],
+  ['append-entries-response', 'appendEntriesResponse', { term: 3, ...response }],
   [
     'append-entries-response',
     'appendEntriesResponse',
-    { term: 3, ...answer, conflictIndex: 5, conflictTerm: 2 },
+    { term: 3, ...response, conflictIndex: 5, conflictTerm: 2 },
   ],
   ['heartbeat-response', 'appendEntriesResponse', { term: 3, success: true, sentAt: 70 }],
   ['heartbeat-response', 'roundTripResponse', { term: 3, readId: 8, sentAt: 70 }],
@@ -156,7 +156,7 @@ test('the response to a redirectSet contains an error if the leader rejected it'
     type: 'redirectSetResponse',
     fields: { id: 6, error: 'not-leader' },
   });
-  t.deepEqual(recordOf(frame(clientFrame.writeReply, Buffer.alloc(24), 6)), {
+  t.deepEqual(recordOf(frame(clientFrame.writeResponse, Buffer.alloc(24), 6)), {
     type: 'redirectSetResponse',
     fields: { id: 6 },
   });

@@ -45,7 +45,9 @@ function checkpointOf(parts: ReplicaParts, pace = new Pace(10)): Checkpoint {
 /** An export that is fetched in one part. */
 function exportOf(id: string, minIndex: number) {
   const stream = new ExportStream({ id, minIndex }, 2 ** 30);
-  const done = new Promise<ExportPart>((answer, fail) => stream.read({ resolve: answer, fail }));
+  const done = new Promise<ExportPart>((response, fail) =>
+    stream.read({ resolve: response, fail }),
+  );
   return Object.assign(stream, { done });
 }
 

@@ -25,7 +25,7 @@ function lagging() {
   let count = 0;
   const write = (rounds: number): void => {
     for (let round = 0; round < rounds; round += 1) {
-      fleet.answer(fleet.set(leader.id, `k${count % keys}`, `${count++}`.padEnd(40_000)));
+      fleet.responseTo(fleet.set(leader.id, `k${count % keys}`, `${count++}`.padEnd(40_000)));
     }
   };
   const lag = (): void => {
@@ -65,12 +65,12 @@ test.serial(
     const read = fleet.get(away.id, ['k0'], 'stale');
     let turns = 0;
     for (; away.machine.isBusy; turns += 1) {
-      t.false(fleet.answers.has(read) || inspection.next().done);
+      t.false(fleet.responses.has(read) || inspection.next().done);
       fleet.round();
     }
 
     t.true(turns >= dataBytes / 2 ** 19, `${turns} turns`);
-    t.is(fleet.answer(read).values[0], `${keys}`.padEnd(40_000));
+    t.is(fleet.responseTo(read).values[0], `${keys}`.padEnd(40_000));
     fleet.until(() => away.replica.lastApplied === leader.replica.lastApplied);
     let step = inspection.next();
     while (!step.done) step = inspection.next();

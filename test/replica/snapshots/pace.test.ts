@@ -115,7 +115,7 @@ function fleetWithLaggard(options = {}) {
   const away = fleet.nodes.find((node) => node !== leader) as typeof leader;
   fleet.isolate(away.id);
   for (let key = 0; key < 600; key += 1) {
-    fleet.answer(fleet.set(leader.id, `k${key}`, 'v'.repeat(5 * kib)));
+    fleet.responseTo(fleet.set(leader.id, `k${key}`, 'v'.repeat(5 * kib)));
   }
   const parts: number[] = [];
   const receive = away.replica.receive.bind(away.replica);

@@ -61,7 +61,7 @@ test('pitfall 26: a snapshot transfer completes, however many newer snapshots th
   const digests = fleet.nodes.map(({ machine }) => machine.digest());
   t.is(new Set(digests).size, 1);
   t.true(
-    [...fleet.answers.values()].every(({ kind }) => kind === 'ok'),
+    [...fleet.responses.values()].every(({ kind }) => kind === 'ok'),
     'no write had to wait',
   );
 });
@@ -108,7 +108,7 @@ function midTransfer() {
   const away = fleet.node(followersOf(fleet)[0]);
   fleet.isolate(away.id);
   for (let key = 0; leader.storage.log.snapshotIndex === 0; key += 1) {
-    fleet.answer(fleet.set(leader.id, `k${key}`, value));
+    fleet.responseTo(fleet.set(leader.id, `k${key}`, value));
   }
   leader.storage.trim(leader.storage.log.snapshotIndex);
   leader.raft.compact(leader.storage.log.snapshotIndex);

@@ -193,7 +193,7 @@ soak('a client rejects a host that uses another protocol', async (t) => {
   const machine = machineOf(t, { size: 1 });
   await (await machine.open()).close();
   const folder = new SocketFolder([join(machine.dataDir, '.sockets')]);
-  const answers = [
+  const responses = [
     (socket: Socket) => {
       const writer = new FrameWriter(socket, () => {});
       addNotice(writer, { kind: 'welcome', protocol: protocolVersion + 1 });
@@ -202,9 +202,9 @@ soak('a client rejects a host that uses another protocol', async (t) => {
     (socket: Socket) => socket.write('HTTP/1.1 400 Bad Request\r\n\r\n'),
   ];
 
-  for (const answer of answers) {
+  for (const respond of responses) {
     using _ = await folder.listen('host', (socket) =>
-      answer(socket.on('error', () => {}).resume()),
+      respond(socket.on('error', () => {}).resume()),
     );
     await t.throwsAsync(machine.open(), { code: 'RAFT_WRONG_SERVER' });
   }

@@ -19,7 +19,7 @@ const workerCount = 3;
 const limit = 1_000_000;
 const settings = { PORT: '0', WORKERS: String(workerCount), RATE_LIMIT: String(limit) };
 
-interface Reply {
+interface HttpResponse {
   readonly status: number | undefined;
   readonly cookie: string | undefined;
   /** The number that the rate limit has given the request. */
@@ -42,7 +42,7 @@ async function addressIn(output: () => string): Promise<string> {
   return addresses()[0] as string;
 }
 
-async function visit(url: string, agent: Agent, cookie = ''): Promise<Reply> {
+async function visit(url: string, agent: Agent, cookie = ''): Promise<HttpResponse> {
   const request = get(url, { agent, headers: { cookie } });
   const response: IncomingMessage | undefined = await once(request, 'response').then(
     ([first]) => first,
@@ -70,15 +70,15 @@ async function checkReloads(
 ): Promise<void> {
   const pids = new Set<number | undefined>();
   let isOver = false;
-  const browse = async (keepAlive: boolean): Promise<Reply[]> => {
+  const browse = async (keepAlive: boolean): Promise<HttpResponse[]> => {
     const agent = new Agent({ keepAlive });
-    const replies: Reply[] = [];
+    const responses: HttpResponse[] = [];
     while (!isOver) {
-      replies.push(await visit(url, agent, replies[0]?.cookie));
-      pids.add(replies.at(-1)?.pid);
+      responses.push(await visit(url, agent, responses[0]?.cookie));
+      pids.add(responses.at(-1)?.pid);
     }
     agent.destroy();
-    return replies;
+    return responses;
   };
   const reloadTwice = async (): Promise<void> => {
     for (let generation = 1; generation <= 3; generation += 1) {
@@ -103,9 +103,9 @@ async function checkReloads(
     undefined,
   );
   t.is(pids.size, 3 * workerCount);
-  for (const replies of sessions) {
-    t.is(replies.map(({ visits }) => visits).findIndex(isOutOfTurn), -1, 'no visit is lost');
-    t.true(new Set(replies.map(({ pid }) => pid)).size >= 3, 'each session has moved');
+  for (const responses of sessions) {
+    t.is(responses.map(({ visits }) => visits).findIndex(isOutOfTurn), -1, 'no visit is lost');
+    t.true(new Set(responses.map(({ pid }) => pid)).size >= 3, 'each session has moved');
   }
   const numbers = all.map(({ number }) => number).sort((a, b) => a - b);
   t.is(numbers.findIndex(isOutOfTurn), -1, 'each request is counted once');
@@ -196,11 +196,11 @@ test.serial(
     const agent = new Agent();
     const first = await startCluster(t, cwd, { RATE_LIMIT: '50' });
 
-    const replies = await Promise.all(Array.from({ length: 200 }, () => visit(first.url, agent)));
+    const responses = await Promise.all(Array.from({ length: 200 }, () => visit(first.url, agent)));
     await first.stop();
     const second = await startCluster(t, cwd, { RATE_LIMIT: '50' });
 
-    const countOf = (wanted: number) => replies.filter(({ status }) => status === wanted).length;
+    const countOf = (wanted: number) => responses.filter(({ status }) => status === wanted).length;
     t.deepEqual([countOf(200), countOf(429)], [50, 150]);
     t.like(await visit(second.url, agent), { status: 429 });
   },
@@ -222,7 +222,7 @@ test.serial(
 
     // With this backlog, each worker has jobs when the signal comes.
     const backlog = Array.from({ length: 400 }, (_, at) => ({ orderId: -1 - at, to: 'bob' }));
-    const replies = await Promise.all(Array.from({ length: 20 }, () => order('ann')));
+    const responses = await Promise.all(Array.from({ length: 20 }, () => order('ann')));
     await mails.addMany(backlog);
     await until(async () => (await mails.counts()).active > 0);
     t.is(await first.stop(), 0);
@@ -234,8 +234,8 @@ test.serial(
     const second = await startCluster(t, cwd);
     await until(async () => Object.values(await mails.counts()).every((count) => count === 0));
     t.is(await store.get('confirmations'), 420);
-    for (const reply of replies) {
-      const found = await fetch(`${second.url}/orders/${(await reply.json()).id}`);
+    for (const response of responses) {
+      const found = await fetch(`${second.url}/orders/${(await response.json()).id}`);
       t.deepEqual(await found.json(), { email: 'ann', isConfirmed: true });
     }
     t.is(first.printed.stderr + second.printed.stderr, '');

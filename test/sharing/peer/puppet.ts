@@ -62,14 +62,14 @@ function puppetOf(options: OpenOptions): Puppet {
   const file = new URL('./fixtures/puppet.js', import.meta.url);
   const child = fork(file, [JSON.stringify(options)], { execArgv: [], serialization: 'advanced' });
   const exit = once(child, 'exit');
-  const answers = new Map<number, (answer) => void>();
-  child.on('message', (answer) => answers.get(answer.id)?.(answer));
+  const responses = new Map<number, (response) => void>();
+  child.on('message', (response) => responses.get(response.id)?.(response));
   return {
     child,
     run: (work, ...args) =>
       new Promise((resolve, reject) => {
-        const id = answers.size;
-        answers.set(id, ({ value, error }) =>
+        const id = responses.size;
+        responses.set(id, ({ value, error }) =>
           error ? reject(unpackError(error)) : resolve(value),
         );
         child.send({ id, text: `${work}`, args });

@@ -14,13 +14,13 @@ import { machineOf } from './puppet.ts';
 /**
  * Leaves a stored response, which is too small for the client to acknowledge before its next write.
  */
-async function leaveAnswer(store): Promise<void> {
+async function leaveResponse(store): Promise<void> {
   const value = 'the kept value'.padEnd(5_000);
   await store.set('long', value, { ifAbsent: true });
   await store.cas('long', 0, 1);
 }
 
-async function keptAnswers({ dataDir }): Promise<number> {
+async function keptResponses({ dataDir }): Promise<number> {
   rmSync(`${dataDir}.balsa`, { force: true });
   await balsaHere(['snapshot', 'export', `${dataDir}.balsa`, '--data-dir', dataDir]);
   return readFileSync(`${dataDir}.balsa`, 'latin1').split('the kept value').length - 2;
@@ -41,15 +41,15 @@ for (const [how, end] of Object.entries(ends)) {
         const host = who === 'host' ? await machine.fork() : undefined;
         const store = await machine.open();
         const [ending, frozen] = [host ?? (await machine.fork()), await machine.fork()];
-        for (const one of [ending, frozen]) await one.run(leaveAnswer);
+        for (const one of [ending, frozen]) await one.run(leaveResponse);
         frozen.child.kill('SIGSTOP');
-        t.is(await keptAnswers(machine), 2);
+        t.is(await keptResponses(machine), 2);
 
         await end(ending);
-        await until(async () => store.isHost && (await keptAnswers(machine)) < 2);
+        await until(async () => store.isHost && (await keptResponses(machine)) < 2);
 
         await store.set('later', 1);
-        t.is(await keptAnswers(machine), 1);
+        t.is(await keptResponses(machine), 1);
       },
     );
   }
@@ -57,12 +57,12 @@ for (const [how, end] of Object.entries(ends)) {
   soak(`if a store's only process ${how}, the next start frees its stored responses`, async (t) => {
     const machine = machineOf(t);
     const first = await machine.fork();
-    await first.run(leaveAnswer);
+    await first.run(leaveResponse);
 
     await end(first);
     const store = await machine.open();
 
-    t.true(await until(async () => store.isHost && (await keptAnswers(machine)) === 0));
+    t.true(await until(async () => store.isHost && (await keptResponses(machine)) === 0));
   });
 }
 
@@ -72,14 +72,14 @@ test.serial(
     const [shared, plain] = [machineOf(t, { size: 1, threads: 0 }), machineOf(t)];
     const options = { size: 1, threads: 0, dataDir: plain.dataDir };
     const store = await shared.open();
-    await leaveAnswer(store);
-    t.is(await keptAnswers(shared), 1);
+    await leaveResponse(store);
+    t.is(await keptResponses(shared), 1);
 
     for (const start of [{ restoreFrom: `${shared.dataDir}.balsa` }, {}]) {
       await using cluster = await createCluster({ ...options, ...start });
-      await leaveAnswer(cluster);
+      await leaveResponse(cluster);
 
-      t.is(await keptAnswers(plain), 1);
+      t.is(await keptResponses(plain), 1);
     }
   },
 );

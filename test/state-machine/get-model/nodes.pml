@@ -72,9 +72,9 @@ inline publishRevision(n) {
 }
 
 /* Clients hear of a revision as early as they can. */
-inline answer(n) {
+inline respond(n) {
   if
-  :: flaw != REVISION_AFTER_ANSWER -> publishRevision(n)
+  :: flaw != REVISION_AFTER_RESPONSE -> publishRevision(n)
   :: else
   fi;
   heard = (leads[n] || divergences == 0 -> max(heard, applied[n]) : heard)
@@ -174,24 +174,24 @@ proctype Node(byte n) {
   /* A node applies a write. A follower that shows nothing new could only make the reader wait. */
   :: d_step {
       runs[n] && !keepsKeys(n) && leads[n] && applied[n] < knownRevision(n);
-      applied[n]++; answer(n)
+      applied[n]++; respond(n)
     }
   :: d_step {
       runs[n] && !keepsKeys(n) && !leads[n] && divergences == 0 && heard < knownRevision(n);
-      applied[n] = knownRevision(n); answer(n)
+      applied[n] = knownRevision(n); respond(n)
     }
   :: runs[n] && keepsKeys(n) && applied[n] < knownRevision(n) ->
     address = applied[n] + 1;
     if
-    :: flaw == REVISION_BEFORE_VERSION -> d_step { applied[n] = address; answer(n) }
+    :: flaw == REVISION_BEFORE_VERSION -> d_step { applied[n] = address; respond(n) }
     :: else
     fi;
     d_step { addVersion(address, newestVersion) };
-    d_step { applied[n] = address; answer(n); address = 0 }
+    d_step { applied[n] = address; respond(n); address = 0 }
 
   /* What a flaw has put off. */
   :: d_step { runs[n] && flaw == PROMISE_AFTER_VOTE; memory[n].promise = currentTerm[n] }
-  :: d_step { runs[n] && flaw == REVISION_AFTER_ANSWER; publishRevision(n) }
+  :: d_step { runs[n] && flaw == REVISION_AFTER_RESPONSE; publishRevision(n) }
 
   /* The history forgets a change, and frees the version that it has replaced. */
   :: d_step {
@@ -228,7 +228,7 @@ proctype Node(byte n) {
       withdrawTerm(n, TERM_KEPT_AT_SNAPSHOT)
     };
     replaceKeys(address);
-    d_step { applied[n] = address; answer(n); address = 0 }
+    d_step { applied[n] = address; respond(n); address = 0 }
   /* A restart keeps term and log, and loses the state, if there is one. */
   :: d_step { mayRestart(n) && !keepsKeys(n); beginRestart(n); endRestart(n) }
   :: d_step { mayRestart(n) && keepsKeys(n); beginRestart(n) };

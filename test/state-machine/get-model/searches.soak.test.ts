@@ -56,7 +56,7 @@ const staleWith: Record<string, Settings> = {
   TERM_BEFORE_OWN_ENTRY: divergence,
   PROMISE_AFTER_VOTE: divergence,
   CHANGE_NOT_PUBLISHED: { ...divergence, PLAN: 'REPLACE_C' },
-  REVISION_AFTER_ANSWER: write,
+  REVISION_AFTER_RESPONSE: write,
   NEWEST_LOST_AT_RESTART: { ...write, RESTARTS: 1 },
   LISTED_AFTER_START: { ...write, PLAN: 'REUSE_SLOT' },
   NEWEST_NOT_INHERITED: { ...write, PLAN: 'REUSE_SLOT' },

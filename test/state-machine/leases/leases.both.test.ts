@@ -10,11 +10,11 @@ import { Prng } from '../../../src/base/prng.ts';
 import { LeaseTable } from '../../../src/state-machine/leases/lease-table.ts';
 import { StateMachine } from '../../../src/state-machine/state-machine.ts';
 import {
-  type Answer,
   apply,
   applyEach,
   ask,
   type Command,
+  type CommandResult,
   get,
   set,
 } from '../../protocol/batches.ts';
@@ -119,7 +119,7 @@ soak(
     restore(heir, snapshotOf(machine));
 
     for (let timeMs = 0; timeMs <= 1000; timeMs += 50) {
-      const read = (one: StateMachine): Answer[] => {
+      const read = (one: StateMachine): CommandResult[] => {
         pass(one, timeMs + 2, timeMs);
         return ask(one, 1, get('k0'), get('k1'));
       };

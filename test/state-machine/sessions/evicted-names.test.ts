@@ -51,7 +51,7 @@ test('a write is not applied again when it is retried, however often its session
 
   for (const round of ['a', 'b', 'c']) {
     shop.fill(round);
-    t.is(shop.write('ann', 5), 'answered-long-ago');
+    t.is(shop.write('ann', 5), 'responded-long-ago');
   }
 
   t.is(shop.write('ann', 6), 'ok');
@@ -73,7 +73,7 @@ test('an evicted name is forgotten sessionTtlMs after its last use, and not befo
   shop.fill('others');
 
   shop.timeMs = 1_000;
-  t.is(shop.write('ann'), 'answered-long-ago');
+  t.is(shop.write('ann'), 'responded-long-ago');
   shop.timeMs = 1_001;
   t.is(shop.write('bob'), 'ok');
   t.is(shop.write('bob'), 'ok');
@@ -86,7 +86,7 @@ test('when the table of evicted names is full, new names are rejected and known 
   const full = snapshotOf(shop.machine).length;
 
   t.is(shop.write('new'), 'full');
-  t.is(shop.write('a'), 'answered-long-ago');
+  t.is(shop.write('a'), 'responded-long-ago');
   t.is(shop.write('a', 2), 'ok');
   shop.timeMs = 2_000;
   for (let entry = 0; entry < 1_024; entry += 1) shop.write('late', 1, []);
@@ -106,7 +106,7 @@ test('a snapshot contains the evicted names as they were when it started @slow',
   restore(heir.machine, bytesOf(snapshot));
 
   t.is(heir.machine.digest(), digest);
-  t.is(heir.write('order 7'), 'answered-long-ago');
+  t.is(heir.write('order 7'), 'responded-long-ago');
   t.is(heir.write('order 7', 2), 'ok');
 });
 

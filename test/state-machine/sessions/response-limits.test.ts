@@ -68,8 +68,8 @@ class Nodes {
     }
     const reader = new ResponseReader();
     this.#index += 1;
-    this.machine.apply(payload, { index: this.#index, term: 1 }, (answer) => {
-      const bytes = Buffer.from(answer.buffer, answer.byteOffset, answer.length);
+    this.machine.apply(payload, { index: this.#index, term: 1 }, (response) => {
+      const bytes = Buffer.from(response.buffer, response.byteOffset, response.length);
       reader.reset({ bytes, start: 0, end: bytes.length });
     });
     this.outcomes = reader.count;
@@ -119,7 +119,7 @@ test('above 64 MiB in total, only batches with large responses are deferred, and
   nodes.nowMs = 60_001;
   t.is(nodes.send(6, 19, failing(9), { lowestSerial: 19 }), 'mismatch');
 
-  t.is(nodes.send(2, 1, failing(26)), 'answered-long-ago');
+  t.is(nodes.send(2, 1, failing(26)), 'responded-long-ago');
   t.is(nodes.send(2, 27, adding, { lowestSerial: 27 }), 'ok', 'its session lives on');
   for (const clientId of [1, 4, 5]) t.is(nodes.send(clientId, 1, failing(26)), 'mismatch');
   t.is(nodes.send(7, 1, adding), 'ok');
@@ -165,7 +165,7 @@ for (const name of ['', 'import']) {
 
     for (let serial = 1; serial < 140; serial += 20) nodes.send(2, serial, failing(20), old);
 
-    t.is(nodes.send(2, 1, failing(20), old), 'answered-long-ago');
+    t.is(nodes.send(2, 1, failing(20), old), 'responded-long-ago');
     t.is(nodes.send(2, 61, failing(20), old), 'mismatch');
     t.is(nodes.send(1, 1, adding, old), 'ok');
     t.is(nodes.machine.entries().get('sum'), 1);
@@ -223,13 +223,13 @@ for (const [end, command, left] of [
   test(`after ${end}, only the sessions that can still be used remain, and no retry is applied twice`, (t) => {
     const nodes = new Nodes(['name', '']);
     for (const owner of ['run 1 1', peer]) nodes.own(owner);
-    const answered = () => [1, 2, 3, 4].filter((id) => nodes.send(id, 1, adding) === 'ok');
-    answered();
+    const responded = () => [1, 2, 3, 4].filter((id) => nodes.send(id, 1, adding) === 'ok');
+    responded();
     nodes.restore();
 
     nodes.do(command);
 
-    t.deepEqual(answered(), left);
+    t.deepEqual(responded(), left);
     t.is(nodes.machine.entries().get('sum'), 4);
   });
 }

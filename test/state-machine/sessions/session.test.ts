@@ -16,7 +16,7 @@ import { SessionTable } from '../../../src/state-machine/sessions/session-table.
 import type { StoreLimits } from '../../../src/state-machine/settings.ts';
 
 const windowMax = 8;
-const answer = Uint8Array.of(1);
+const response = Uint8Array.of(1);
 
 test('a response stays cached until it is acknowledged or leaves the serial window, in any order of batches', async (t) => {
   const step = fc.record({
@@ -27,16 +27,16 @@ test('a response stays cached until it is acknowledged or leaves the serial wind
   const base = fc.constantFrom(0, 2 ** 31 - 20, 2 ** 32 - 20, 2 ** 45);
   const property = fc.property(base, fc.array(step, { maxLength: 12 }), (offset, steps) => {
     const session = new Session({ clientId: 1, name: '', usedAtMs: 0 });
-    const answered = new Set<number>();
+    const responded = new Set<number>();
     for (const { count, ...each } of steps) {
       const firstSerial = each.firstSerial + offset;
       const lowestSerial = each.lowestSerial === 0 ? 0 : each.lowestSerial + offset;
       session.open({ firstSerial, count, lowestSerial }, windowMax);
       assert(session.floor <= Math.max(firstSerial, lowestSerial, session.floor));
       if (firstSerial < session.floor) continue;
-      assert.equal(session.cachedResponse(firstSerial) === answer, answered.has(firstSerial));
-      session.keep(firstSerial, answer);
-      answered.add(firstSerial);
+      assert.equal(session.cachedResponse(firstSerial) === response, responded.has(firstSerial));
+      session.keep(firstSerial, response);
+      responded.add(firstSerial);
     }
   });
 
@@ -55,11 +55,11 @@ test('only one response is kept for a client that has no other call in flight', 
   const session = new Session({ clientId: 1, name: '', usedAtMs: 0 });
   for (let serial = 1; serial <= 10_000; serial++) {
     session.open({ firstSerial: serial, count: 1, lowestSerial: serial }, 8_192);
-    session.keep(serial, answer);
+    session.keep(serial, response);
   }
 
-  t.like(session.copy, { serials: [10_000], answers: [answer] });
-  t.is(session.byteLength, answer.length);
+  t.like(session.copy, { serials: [10_000], answers: [response] });
+  t.is(session.byteLength, response.length);
 });
 
 const batch = { firstSerial: 1, count: 1, lowestSerial: 0 };

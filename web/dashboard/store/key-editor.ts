@@ -43,10 +43,10 @@ export class KeyEditor {
   async open(key: string): Promise<void> {
     this.#requestId += 1;
     const [requestId, wasOpen] = [this.#requestId, this.#dialog.open];
-    const reply = await this.#context.sendQuery('edit', { key });
+    const response = await this.#context.sendQuery('edit', { key });
     if (requestId !== this.#requestId || wasOpen !== this.#dialog.open) return;
-    if (reply.isDone) this.#show(key, reply.answer);
-    else this.#report(reply.text);
+    if (response.isDone) this.#show(key, response.answer);
+    else this.#report(response.text);
   }
 
   #show(key: string, edited: EditedKey): void {

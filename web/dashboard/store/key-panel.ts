@@ -102,8 +102,8 @@ export class KeyPanel {
     if (kind === 'once') return 'stored result of a write';
     const { sendQuery, showText } = this.#context;
     const act = async (): Promise<void> => {
-      const reply = await sendQuery('value', { key });
-      showText(escapeInvisible(label), reply.isDone ? reply.answer : reply.text);
+      const response = await sendQuery('value', { key });
+      showText(escapeInvisible(label), response.isDone ? response.answer : response.text);
     };
     return { text: escapeInvisible(preview ?? 'Show value'), act };
   }

@@ -9,7 +9,7 @@
 import type { OrderResult, StoreOrder } from '../../../src/lab/recording/live.ts';
 import type {
   Part,
-  Reply,
+  QueryResponse,
   StoreQueries,
   StoreResponses,
 } from '../../../src/lab/recording/store-view.ts';
@@ -19,7 +19,7 @@ import { element, make, makeButton, setText } from '../elements.ts';
 export type SendQuery = <Name extends Part>(
   part: Name,
   question: StoreQueries[Name],
-) => Promise<Reply<Name>>;
+) => Promise<QueryResponse<Name>>;
 
 /** The services that the page provides to its panels. */
 export interface StoreContext {
@@ -43,7 +43,7 @@ export interface PanelPlan<Name extends Part> {
   /** Returns the query to send, or `undefined` to skip this poll. */
   readonly question: () => StoreQueries[Name] | undefined;
   /** Renders a response, and returns a footnote to show below the table. */
-  readonly show: (answer: StoreResponses[Name], page: { readonly isFirst: boolean }) => string;
+  readonly show: (response: StoreResponses[Name], page: { readonly isFirst: boolean }) => string;
 }
 
 export type Refreshable = Pick<Panel<Part>, 'refresh'>;
@@ -97,15 +97,15 @@ export class Panel<Name extends Part> {
     const [requestId, beganMs] = [this.#requestId, performance.now()];
     const question = document.hidden ? undefined : this.#plan.question();
     const from = this.#starts.at(-1);
-    const reply =
+    const response =
       question &&
       (await this.#sendQuery(this.#plan.part, {
         ...question,
         ...(from !== undefined && { from }),
       }));
     if (requestId !== this.#requestId) return;
-    if (reply) this.#show(reply);
-    const restMs = reply?.isDone ? backoffFactor * (performance.now() - beganMs) : 0;
+    if (response) this.#show(response);
+    const restMs = response?.isDone ? backoffFactor * (performance.now() - beganMs) : 0;
     this.#timer = setTimeout(
       () => void this.refresh(),
       Math.min(pollIntervalMsMax, Math.max(pollIntervalMs, restMs)),
@@ -121,13 +121,13 @@ export class Panel<Name extends Part> {
     void this.refresh();
   }
 
-  /** Renders a reply. If the query failed, the previous content remains and is styled as stale. */
-  #show(reply: Reply<Name>): void {
-    this.#section.classList.toggle('stale', !reply.isDone);
+  /** Renders a response. If the query failed, the previous content remains and is styled as stale. */
+  #show(response: QueryResponse<Name>): void {
+    this.#section.classList.toggle('stale', !response.isDone);
     const page = { isFirst: this.#starts.length === 0 };
-    setText(this.#remark, reply.isDone ? this.#plan.show(reply.answer, page) : reply.text);
-    if (!reply.isDone) return;
-    this.#next = (reply.answer as { readonly next?: string }).next;
+    setText(this.#remark, response.isDone ? this.#plan.show(response.answer, page) : response.text);
+    if (!response.isDone) return;
+    this.#next = (response.answer as { readonly next?: string }).next;
     const hasPages = this.#next !== undefined || this.#starts.length > 0;
     this.#back.hidden = !hasPages;
     this.#forward.hidden = !hasPages;

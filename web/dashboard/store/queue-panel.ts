@@ -70,11 +70,13 @@ export class QueuePanel {
   #workersOf({ name: queue, workers, oldestDueMs }: QueueRow): Cell {
     if (workers === 0) return oldestDueMs > 0 ? { warning: 'none' } : '0';
     const act = async (): Promise<void> => {
-      const reply = await this.#context.sendQuery('workers', { queue });
-      const lines = (reply.isDone ? reply.answer.rows : []).map(({ pid, startedAt, active }) => {
-        return `PID ${pid}, started at ${clockText(startedAt)}, ${counted(active, 'active job')}`;
-      });
-      const text = reply.isDone ? lines.join('\n') : reply.text;
+      const response = await this.#context.sendQuery('workers', { queue });
+      const lines = (response.isDone ? response.answer.rows : []).map(
+        ({ pid, startedAt, active }) => {
+          return `PID ${pid}, started at ${clockText(startedAt)}, ${counted(active, 'active job')}`;
+        },
+      );
+      const text = response.isDone ? lines.join('\n') : response.text;
       this.#context.showText(`Workers for ${escapeInvisible(queue)}`, text);
     };
     const label = `${counted(workers, 'worker')} for ${escapeInvisible(queue)}`;

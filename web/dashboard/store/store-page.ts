@@ -62,9 +62,9 @@ export class StorePage {
     const overview = new Panel(parts.sendQuery, {
       part: 'overview',
       question: () => (this.#isLive ? {} : undefined),
-      show: (answer) => {
-        parts.onRights(answer);
-        return hosts.show(answer);
+      show: (response) => {
+        parts.onRights(response);
+        return hosts.show(response);
       },
     });
     const [keys, queues] = [new KeyPanel(context), new QueuePanel(context)];

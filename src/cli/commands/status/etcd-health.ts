@@ -9,11 +9,11 @@ import { type Health, healthOf, type NodeHealth, nodeHealth, problemOf } from '.
 
 export async function etcdHealth(url: string, options: object, call: MemberCall): Promise<Health> {
   const members = await healthOfEtcd(url, options, call);
-  const state = members.some(({ hasAnswered }) => hasAnswered) ? 'running' : 'unreachable';
+  const state = members.some(({ hasResponded }) => hasResponded) ? 'running' : 'unreachable';
   return healthOf(state, members.map(rowOf));
 }
 
-function rowOf({ address, status, hasAnswered, problem }: MemberHealth): NodeHealth {
+function rowOf({ address, status, hasResponded, problem }: MemberHealth): NodeHealth {
   const leads = status?.leader === status?.header?.memberId;
   const figures = status && {
     role: status.isLearner ? 'learner' : leads ? 'leader' : 'follower',
@@ -22,6 +22,6 @@ function rowOf({ address, status, hasAnswered, problem }: MemberHealth): NodeHea
     lastApplied: status.raftAppliedIndex,
     storeBytes: status.dbSize,
   };
-  const node = { id: address, state: hasAnswered ? 'running' : 'down' } as const;
+  const node = { id: address, state: hasResponded ? 'running' : 'down' } as const;
   return nodeHealth(node, { ...figures, problem: problem ? problemOf(problem) : null });
 }

@@ -33,7 +33,7 @@ export async function sendMessage(run: Run, text: string): Promise<void> {
   const { key, value } = message;
   // This id is not registered as pending, so the response is printed as unexpected.
   void executeRequest(run, node, { kind: type, key, value }).then((response) => {
-    if (response !== undefined) run.requests.answer(id, type, response);
+    if (response !== undefined) run.requests.respond(id, type, response);
   });
 }
 

@@ -87,9 +87,9 @@ export class ScriptRequests {
     const responded = new Promise<void>((done) => {
       this.#pending.set(id, { request, done });
     });
-    void executeRequest(run, node, request).then((answer) => {
-      if (answer === undefined) this.#settle(id);
-      else this.answer(id, request.kind, answer);
+    void executeRequest(run, node, request).then((response) => {
+      if (response === undefined) this.#settle(id);
+      else this.respond(id, request.kind, response);
     });
     if (!options.wait || (await run.pause(waitLimitMs, responded))) return;
     this.#warnOfLimit(nameOf(request.kind, id));
@@ -99,7 +99,7 @@ export class ScriptRequests {
    * Prints a response, and completes the pending request with that id. Prints a warning instead if
    * there is no such request of that kind.
    */
-  answer(id: number, kind: ScriptRequest['kind'], answer: NodeResponse): void {
+  respond(id: number, kind: ScriptRequest['kind'], response: NodeResponse): void {
     if (this.#isClosed) return;
     const pending = this.#pending.get(id);
     if (pending?.request.kind !== kind) {
@@ -108,7 +108,7 @@ export class ScriptRequests {
       return;
     }
     this.#pending.delete(id);
-    this.#print(id, pending.request, answer);
+    this.#print(id, pending.request, response);
     this.#settle(id);
     pending.done();
   }
@@ -146,18 +146,18 @@ export class ScriptRequests {
     this.#run.printer.warning(`${problem} Continuing without waiting any longer.`);
   }
 
-  #print(id: number, request: ScriptRequest, answer: NodeResponse): void {
+  #print(id: number, request: ScriptRequest, response: NodeResponse): void {
     const { printer } = this.#run;
     const name = nameOf(request.kind, id);
     const isGet = request.kind === 'get';
     const pair = (one: JsonValue, other: JsonValue): string =>
       `${pythonText(one)}=${pythonText(other)}`;
-    if ('error' in answer) {
+    if ('error' in response) {
       const asked = isGet ? `k=${pythonText(request.key)}` : pair(request.key, request.value);
-      printer.response('red', `ERROR: ${name} failed (${asked}): ${answer.error}`);
+      printer.response('red', `ERROR: ${name} failed (${asked}): ${response.error}`);
       return;
     }
-    const { key, value } = answer;
+    const { key, value } = response;
     // A get has no expected value, so the original uses the received one on both sides.
     const expected = isGet ? value : request.value;
     if (isDeepStrictEqual([key, value], [request.key, expected])) {

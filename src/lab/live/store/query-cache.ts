@@ -12,22 +12,22 @@ const lifetimeFactor = 20;
 const entriesMax = 32;
 
 export class QueryCache<Result> {
-  readonly #entries = new Map<string, { readonly answer: Promise<Result>; untilMs: number }>();
+  readonly #entries = new Map<string, { readonly response: Promise<Result>; untilMs: number }>();
 
   /** Returns the memoized result for the key `key`, or computes it with `compute`. */
   get(key: string, compute: () => Promise<Result>): Promise<Result> {
     const beganMs = systemClock.nowMs();
     const known = this.#entries.get(key);
-    if (known !== undefined && known.untilMs > beganMs) return known.answer;
-    const kept = { answer: compute(), untilMs: Number.POSITIVE_INFINITY };
+    if (known !== undefined && known.untilMs > beganMs) return known.response;
+    const kept = { response: compute(), untilMs: Number.POSITIVE_INFINITY };
     if (this.#entries.size === entriesMax) this.#entries.clear();
     this.#entries.set(key, kept);
-    kept.answer.then(
+    kept.response.then(
       () => {
         kept.untilMs = beganMs + lifetimeFactor * (systemClock.nowMs() - beganMs);
       },
       () => this.#entries.delete(key),
     );
-    return kept.answer;
+    return kept.response;
   }
 }

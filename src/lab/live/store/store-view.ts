@@ -22,7 +22,7 @@ import { nameOption } from '../../../features/shared/arguments.ts';
 import type {
   Overview,
   Part,
-  Reply,
+  QueryResponse,
   StoreQueries,
   StoreResponses,
 } from '../../recording/store-view.ts';
@@ -83,8 +83,8 @@ export class StoreView {
     };
   }
 
-  /** Validates and runs an untrusted query. Never rejects: a failure is reported in the reply. */
-  async query(given: unknown): Promise<Reply<Part>> {
+  /** Validates and runs an untrusted query. Never rejects: a failure is reported in the response. */
+  async query(given: unknown): Promise<QueryResponse<Part>> {
     using _own = ignoreReads();
     try {
       const { part, ...rest } = Object(given) as { readonly part?: unknown };

@@ -39,7 +39,7 @@ export class KeyObserver {
       // A network fault may drop the response. The watch then times out and restarts at the same
       // revision.
       this.#caller.execute(request, { timeoutMs: watchTimeoutMs }).then(
-        ({ answer }) => this.#end({ ...base, ...answer }),
+        ({ response }) => this.#end({ ...base, ...response }),
         (error: unknown) => this.#end({ ...base, type: 'info', error: String(error) }),
       );
     });

@@ -16,7 +16,7 @@ export interface OpenCall {
   readonly outcome: UnknownOutcome;
   readonly client: SimClient;
   /** Records the completion of the call in the history. */
-  readonly end: (answer: OperationResponse) => void;
+  readonly end: (response: OperationResponse) => void;
 }
 
 export interface SettleTimes {
@@ -67,9 +67,9 @@ export class UnsettledCalls {
    * `settle()` rejects, the call is recorded as `info`, the history's term for an unknown outcome.
    */
   trySettle(call: OpenCall): void {
-    const ended = (answer: OperationResponse | undefined): void => {
+    const ended = (response: OperationResponse | undefined): void => {
       this.#settlingCount -= 1;
-      if (answer !== undefined) this.#end(call, answer);
+      if (response !== undefined) this.#end(call, response);
     };
     this.#settlingCount += 1;
     call.outcome.settle().then(ended, (error) => ended({ type: 'info', error: String(error) }));
@@ -80,10 +80,10 @@ export class UnsettledCalls {
     for (const call of this.#open) this.#end(call, call.outcome.unsettled);
   }
 
-  #end(call: OpenCall, answer: OperationResponse): void {
+  #end(call: OpenCall, response: OperationResponse): void {
     if (!this.#open.delete(call)) return;
-    const said = answer.type === 'ok' ? 'done' : 'not done';
-    this.#world.countCoverage(answer.isSettled ? `settled as ${said}` : 'not settled');
-    call.end(answer);
+    const said = response.type === 'ok' ? 'done' : 'not done';
+    this.#world.countCoverage(response.isSettled ? `settled as ${said}` : 'not settled');
+    call.end(response);
   }
 }

@@ -38,9 +38,9 @@ export function drawOutcomes(prng: Prng, scenario: Scenario): Scenario {
       return { ...call, earlyEnd: drawEarlyEnd(stream, call.op) };
     });
   });
-  const keptAnswerBytes =
-    (scenario.options.keptAnswerBytes ?? 0) + cachedResponseBytesOf(operations);
-  const options = { ...scenario.options, keptAnswerBytes };
+  const keptResponseBytes =
+    (scenario.options.keptResponseBytes ?? 0) + cachedResponseBytesOf(operations);
+  const options = { ...scenario.options, keptResponseBytes };
   operations.sort((a, b) => a.at - b.at);
   return { ...scenario, options, settleAfterMs, operations };
 }

@@ -51,7 +51,7 @@ export function drawOptions(prng: Prng): ScenarioOptions {
     requestTimeoutMs: prng.pick([100, 400, 1500, 3000]),
     controlBytes: prng.pick([256, 2 ** 10, 2 ** 16]),
     bulkBytes: prng.pick([2 ** 14, 2 ** 16]),
-    answerBytes: prng.pick([64, 2 ** 16]),
+    responseBytes: prng.pick([64, 2 ** 16]),
     latencyMs: { minMs: 0.02, maxMs: Math.max(0.05, latencyMaxMs) },
     ...(isDelayed ? { syncMs: { minMs: 0, maxMs: syncMaxMs } } : { partialBytesMin: 100 }),
   };

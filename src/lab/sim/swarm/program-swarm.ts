@@ -105,7 +105,7 @@ function drawKinds(prng: Prng, size: Size): PlannedProgram[] {
 function drawLimits(prng: Prng, options: ScenarioOptions, size: Size): ScenarioOptions {
   const store = { historyBytes: prng.pick([0, 4 * kibibyte, 64 * kibibyte]) };
   const scaled = { ...options, store, applyStepsMax: prng.pick([1, 3, 10, 4_096]) };
-  const roomy = { ...scaled, keptAnswerBytes: 128 * kibibyte };
+  const roomy = { ...scaled, keptResponseBytes: 128 * kibibyte };
   if (size === 'small') return roomy;
   if (size === 'full') {
     const bytes = prng.pick([16, 64]) * kibibyte;

@@ -45,7 +45,7 @@ export function drawSafeCalls(prng: Prng, plain: Scenario): Scenario {
   const scenario = drawOutcomes(prng.fork('outcomes'), {
     ...plain,
     clients,
-    options: { ...plain.options, retry: prng.chance(0.5), keptAnswerBytes: recordBytes },
+    options: { ...plain.options, retry: prng.chance(0.5), keptResponseBytes: recordBytes },
     clockRates: plain.clockRates.map(() => 1),
     operations: times
       .sort((a, b) => a - b)

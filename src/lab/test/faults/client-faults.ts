@@ -17,7 +17,7 @@ import type { TestBed } from '../test-bed.ts';
 import type { SimThread } from '../thread.ts';
 import { type FaultLog, type Heal, roundedText } from './fault-log.ts';
 
-const replies = [clientFrame.writeReply, clientFrame.partOfReply].map(frameName);
+const responses = [clientFrame.writeResponse, clientFrame.partOfResponse].map(frameName);
 
 /**
  * Injects client faults. Where a method takes `forMs`, the fault heals after that time. With
@@ -61,7 +61,7 @@ export class ClientFaults {
    */
   loseReply(thread: SimThread): void {
     const between = { from: 'nodes', to: thread.id };
-    const rule = this.#install(thread, { between, kinds: replies, effect: { kind: 'drop' } });
+    const rule = this.#install(thread, { between, kinds: responses, effect: { kind: 'drop' } });
     const text = `the response to a write by ${clientText(thread.id)} is lost`;
     const heal = this.#log.begin(text, this.#bed.limits.longMs, () => rule.release(), {
       client: thread.id,

@@ -2,7 +2,7 @@
  * Decides whether a random fault of `simulate` affected its target. Most faults are aimed at one
  * store call, and are meant to give that call a particular _outcome_, such as a lost request or a
  * late response. The coverage report counts only the faults that achieved their outcome. A fault
- * can miss, for example because the call ended before the fault began, or was answered from a
+ * can miss, for example because the call ended before the fault began, or was served from a
  * buffer without any request.
  */
 import type { BegunCall } from '../calls/call.ts';

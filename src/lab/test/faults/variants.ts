@@ -121,7 +121,7 @@ function ifVisible({ isRetried }: CallTraits, weight: number): number {
   return isRetried ? Math.min(weight, low) : weight;
 }
 
-const lostReply: Weight = (call) =>
+const lostResponse: Weight = (call) =>
   call.writes ? ifVisible(call, call.isIdempotent ? 0.6 : 1) : 0;
 const lostRequest: Weight = (call) =>
   ifVisible(call, call.writes || call.origin === 'first' ? 0.65 : 0.4);
@@ -199,7 +199,7 @@ export const variants: readonly Variant[] = [
   ofClient({ name: 'cut-off', outcome: 'request-lost', at: 'before', lasts: 'long' }, (call) =>
     call.owns ? 0.45 : rare,
   ),
-  ofClient({ name: 'lost-reply', outcome: 'reply-lost', at: 'write' }, lostReply),
+  ofClient({ name: 'lost-reply', outcome: 'reply-lost', at: 'write' }, lostResponse),
   ofClient({ name: 'delay', outcome: 'late', at: 'write', lasts: 'call' }, lateWrite),
 
   ofClient(
@@ -245,7 +245,7 @@ export const variants: readonly Variant[] = [
   ofCall({ ...ofCluster, name: 'partition', spec: isolatedFollower, lasts: 'long' }, lag),
   ...clusterNames.map((name) => ofCall({ ...ofCluster, name }, () => rare)),
 
-  ofConnection('done', 'reply-lost', lostReply),
+  ofConnection('done', 'reply-lost', lostResponse),
   ofConnection('lost', 'request-lost', lostRequest),
   ofConnection('late', 'late', () => 0.6),
   ofClient({ name: 'slow-call', outcome: 'late', at: 'before' }, ({ delayMsMax, isOverlapped }) => {

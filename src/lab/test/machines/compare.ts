@@ -18,7 +18,7 @@ import { valueText } from '../calls/call.ts';
  * The outcome of `apply` or `query`. A returned value is stored encoded, because it may be part of
  * the state and change later.
  */
-export type Reply = Buffer | 'throws' | 'returns what cannot be sent';
+export type MachineResponse = Buffer | 'throws' | 'returns what cannot be sent';
 
 /**
  * The result of a comparison. `reordered` means the same bytes in a different order, as from a
@@ -35,7 +35,7 @@ const comparedDigits = 12;
 const excerptBytes = 30;
 
 /** Calls a function and captures its outcome. */
-export function replyOf(call: () => Value): Reply {
+export function responseOf(call: () => Value): MachineResponse {
   try {
     const value = call();
     return tryOrUndefined(() => valueToBytes(value)) ?? 'returns what cannot be sent';
@@ -49,20 +49,20 @@ export function decode(bytes: Buffer): Value {
 }
 
 /** Describes what a call did, as in `returned 3`. */
-export function replyText(reply: Reply): string {
-  if (reply === 'throws') return 'threw an error';
+export function responseText(response: MachineResponse): string {
+  if (response === 'throws') return 'threw an error';
   const value =
-    typeof reply === 'string' ? 'a value that cannot be encoded' : valueText(decode(reply));
+    typeof response === 'string' ? 'a value that cannot be encoded' : valueText(decode(response));
   return `returned ${value}`;
 }
 
-/** Describes a wrong reply, as in `returned 3, but should have returned 4`. */
-export function mismatchText(found: Reply, expected: Reply): string {
-  const right = expected === 'throws' ? 'thrown an error' : replyText(expected);
-  return `${replyText(found)}, but should have ${right}`;
+/** Describes a wrong response, as in `returned 3, but should have returned 4`. */
+export function mismatchText(found: MachineResponse, expected: MachineResponse): string {
+  const right = expected === 'throws' ? 'thrown an error' : responseText(expected);
+  return `${responseText(found)}, but should have ${right}`;
 }
 
-export function compareReplies(one: Reply, other: Reply): Likeness {
+export function compareResponses(one: MachineResponse, other: MachineResponse): Likeness {
   if (one === other) return 'equal';
   if (typeof one === 'string' || typeof other === 'string') return 'different';
   return one.equals(other) ? 'equal' : compareValues(decode(one), decode(other));

@@ -67,7 +67,7 @@ export interface Run {
   /** The snapshots, by the position of the preceding command. */
   readonly snapshots: readonly (Sent | undefined)[];
   /** The results of the queries after the last command. Only in the first two runs. */
-  readonly answers: readonly Sent[];
+  readonly responses: readonly Sent[];
   /**
    * The snapshot of another instance that restored the last one. Set only if `movedMs` is not 0.
    */
@@ -206,7 +206,7 @@ export async function observe(plan: ThreadPlan, variation: Variation): Promise<S
   const { inheritance, signal, commands, queries, ...rest } = plan;
   const input = serialize({
     ...{ ...rest, ...variation, moved, loaders: loaderPackages },
-    commands: commands.map(({ bytes, reply: _, ...others }) => ({
+    commands: commands.map(({ bytes, response: _, ...others }) => ({
       ...others,
       value: decode(bytes),
     })),

@@ -13,12 +13,12 @@ import { ApplyContext } from '../../../state-machine/apply-context.ts';
 import { piecesOf } from '../../../state-machine/machine-snapshot.ts';
 import {
   areEquivalentEncodings,
-  compareReplies,
+  compareResponses,
   compareSnapshots,
   excerptsText,
-  type Reply,
-  replyOf,
-  replyText,
+  type MachineResponse,
+  responseOf,
+  responseText,
 } from './compare.ts';
 import { withRandom } from './random-numbers.ts';
 
@@ -30,7 +30,7 @@ export interface Command extends Pick<MachineContext, 'nowMs' | 'version'> {
   /** The numbers that `context.random` returned. */
   readonly draws: readonly number[];
   /** The result on the first node that applied the command. */
-  readonly reply: Reply;
+  readonly response: MachineResponse;
 }
 
 export class MachineHistory {
@@ -62,7 +62,7 @@ export class MachineHistory {
 
   /** A checksum that is equal for two runs with the same commands, results and queries. */
   get checksum(): number {
-    const parts = this.commands.flatMap(({ bytes, reply }) => [bytes, reply]);
+    const parts = this.commands.flatMap(({ bytes, response }) => [bytes, response]);
     return [...parts, ...this.queries.values()].reduce((sum, part) => crc32(part, sum), 0);
   }
 
@@ -81,15 +81,15 @@ export class MachineHistory {
         const bytes = valueToBytes(value);
         const draws: number[] = [];
         const random = (): number => draws[draws.push(context.random()) - 1] as number;
-        let reply: Reply = 'throws';
+        let response: MachineResponse = 'throws';
         try {
           const result = run(() =>
             machine.apply(value, index, new ApplyContext(nowMs, version, random)),
           );
-          reply = replyOf(() => result);
+          response = responseOf(() => result);
           return result;
         } finally {
-          const command = { bytes, index, nowMs, version, draws, reply };
+          const command = { bytes, index, nowMs, version, draws, response };
           this.#add(`${index} ${last.place}`, command);
         }
       },
@@ -144,8 +144,8 @@ export class MachineHistory {
       this.commands.push(command);
       return;
     }
-    if (compareReplies(known.reply, command.reply) === 'different') {
-      const text = `it ${replyText(known.reply)} on one node but ${replyText(command.reply)} on another`;
+    if (compareResponses(known.response, command.response) === 'different') {
+      const text = `it ${responseText(known.response)} on one node but ${responseText(command.response)} on another`;
       this.divergence ??= { command, text };
     }
   }

@@ -13,7 +13,7 @@ import { ApplyContext } from '../../../state-machine/apply-context.ts';
 import { MachineHost } from '../../../state-machine/machine-host.ts';
 import { piecesOf } from '../../../state-machine/machine-snapshot.ts';
 import { messageOf } from '../simulation-error.ts';
-import { decode, type Reply, replyOf } from './compare.ts';
+import { decode, type MachineResponse, responseOf } from './compare.ts';
 import { Environment, type Input, type Inputs } from './environment.ts';
 import type { Command } from './history.ts';
 
@@ -53,7 +53,7 @@ export class Instance {
    * Applies a recorded command. `context.random` returns the recorded numbers, and then a sequence
    * that depends only on the log index.
    */
-  apply({ bytes, index, nowMs, version, draws }: Command): Reply {
+  apply({ bytes, index, nowMs, version, draws }: Command): MachineResponse {
     const recorded = draws.values();
     let further: Prng | undefined;
     const random = (): number => {
@@ -61,15 +61,15 @@ export class Instance {
       return recorded.next().value ?? further.next();
     };
     const context = new ApplyContext(nowMs, version, random);
-    return this.#reply('apply', () => this.#machine.apply(decode(bytes), index, context), nowMs);
+    return this.#respond('apply', () => this.#machine.apply(decode(bytes), index, context), nowMs);
   }
 
-  query(encodedQuery: Buffer): Reply {
+  query(encodedQuery: Buffer): MachineResponse {
     // A state machine may open its database on first use, under a random name. Queries get the same
     // random numbers on all instances, so take a snapshot to trigger that first use outside a
     // query.
     if (this.#isUnused && this.#maker.usedInputs.has('random')) this.snapshot();
-    return this.#reply('query', () => this.#machine.query(decode(encodedQuery)));
+    return this.#respond('query', () => this.#machine.query(decode(encodedQuery)));
   }
 
   snapshot(): Buffer {
@@ -99,8 +99,8 @@ export class Instance {
     for (const piece of piecesOf(snapshot)) yield Buffer.from(piece);
   }
 
-  #reply(method: MachineFunction, call: () => unknown, logTimeMs?: number): Reply {
-    const reply = (): Reply => {
+  #respond(method: MachineFunction, call: () => unknown, logTimeMs?: number): MachineResponse {
+    const response = (): MachineResponse => {
       let result: unknown;
       try {
         result = call();
@@ -110,9 +110,9 @@ export class Instance {
         return 'throws';
       }
       requireSynchronous(method, result);
-      return replyOf(() => result);
+      return responseOf(() => result);
     };
-    return this.#call(method, reply, logTimeMs);
+    return this.#call(method, response, logTimeMs);
   }
 
   #callOrFail<T>(method: MachineFunction, call: () => T): T {

@@ -9,13 +9,13 @@
 import { RaftError } from '../../../base/errors.ts';
 import { valueText } from '../calls/call.ts';
 import {
-  compareReplies,
+  compareResponses,
   compareSnapshots,
   decode,
   excerptsText,
   type Likeness,
+  type MachineResponse,
   mismatchText,
-  type Reply,
 } from './compare.ts';
 import type { Command } from './history.ts';
 import { Instance, type InstanceFactory } from './instance.ts';
@@ -75,7 +75,7 @@ export class Replay {
   }
 
   /** Applies a command to the control alone. */
-  applyToControl(command: Command): Reply {
+  applyToControl(command: Command): MachineResponse {
     this.#last = command;
     return this.control.apply(command);
   }
@@ -86,13 +86,13 @@ export class Replay {
   }
 
   /** Applies a command to the subject alone, and checks that the result matches `expected`. */
-  applyToSubject(command: Command, expected: Reply): void {
+  applyToSubject(command: Command, expected: MachineResponse): void {
     const repeat = this.script.repeats.includes(command) ? 'an additional ' : '';
-    this.#expectReply(() => repeat + applyText(command), this.subject.apply(command), expected);
+    this.#expectResponse(() => repeat + applyText(command), this.subject.apply(command), expected);
   }
 
-  expectQueryResult(encodedQuery: Buffer, expected: Reply): void {
-    this.#expectReply(() => queryText(encodedQuery), this.subject.query(encodedQuery), expected);
+  expectQueryResult(encodedQuery: Buffer, expected: MachineResponse): void {
+    this.#expectResponse(() => queryText(encodedQuery), this.subject.query(encodedQuery), expected);
   }
 
   expectSnapshot(expected: Buffer, found: Buffer = this.subject.snapshot()): void {
@@ -105,9 +105,9 @@ export class Replay {
     this.expectSnapshot(this.control.snapshot());
   }
 
-  #expectReply(call: () => string, found: Reply, expected: Reply): void {
+  #expectResponse(call: () => string, found: MachineResponse, expected: MachineResponse): void {
     const text = (): string => `${call()} ${mismatchText(found, expected)}`;
-    this.#expect(compareReplies(found, expected), text);
+    this.#expect(compareResponses(found, expected), text);
   }
 
   #expect(likeness: Likeness, text: () => string): void {

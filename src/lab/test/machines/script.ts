@@ -8,7 +8,7 @@
  */
 import type { Prng } from '../../../base/prng.ts';
 import { valueToBytes } from '../../../protocol/value.ts';
-import { compareReplies } from './compare.ts';
+import { compareResponses } from './compare.ts';
 import type { Command, MachineHistory } from './history.ts';
 import { Instance, type InstanceFactory } from './instance.ts';
 import type { Script } from './replay.ts';
@@ -37,7 +37,7 @@ export function scriptOf(history: MachineHistory, stateBytes: number, prng: Prng
   }
   const { index = 0, nowMs = 0 } = commands.at(-1) ?? {};
   const repeats = commands
-    .filter(({ reply }) => reply !== 'throws')
+    .filter(({ response }) => response !== 'throws')
     .slice(-repeatsMax)
     .map((command, at) => ({ ...command, index: index + 1 + at, nowMs, draws: [] }));
   const recordedQueries = [...history.queries.values()];
@@ -76,7 +76,7 @@ export function withComparableQueries(script: Script, maker: InstanceFactory): S
     }
     queries = queries.filter(
       (encodedQuery) =>
-        compareReplies(one.query(encodedQuery), other.query(encodedQuery)) === 'equal',
+        compareResponses(one.query(encodedQuery), other.query(encodedQuery)) === 'equal',
     );
   }
   return { ...script, queries };
@@ -98,8 +98,8 @@ function sample<T>(all: readonly T[], count: number, prng: Prng, kind: (one: T) 
   return [...new Set([...prng.shuffle([...ofKinds.values()]), ...shuffled])].slice(0, count);
 }
 
-function kindOfCommand({ bytes, reply }: Command): string {
-  return reply === 'throws' ? reply : kindOf(bytes);
+function kindOfCommand({ bytes, response }: Command): string {
+  return response === 'throws' ? response : kindOf(bytes);
 }
 
 /** Classifies an encoded value by the words in its first 40 bytes. */

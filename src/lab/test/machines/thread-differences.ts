@@ -10,12 +10,12 @@
 import { deserialize } from 'node:v8';
 import { bufferOf } from '../../../protocol/bytes.ts';
 import {
-  compareReplies,
+  compareResponses,
   compareSnapshots,
   excerptsText,
+  type MachineResponse,
   mismatchText,
-  type Reply,
-  replyOf,
+  responseOf,
 } from './compare.ts';
 import type { Run, Seen, Sent, ThreadPlan } from './fresh-thread.ts';
 import type { Command } from './history.ts';
@@ -46,8 +46,8 @@ export function sharingIn({ idle, runs }: Seen, { commands, queries }: ThreadPla
   for (const [at, one] of steady) {
     // Skip queries that may differ because the instance was created later, such as one that returns
     // its age.
-    if (!mismatchOf(second.answers[at], before[at])) continue;
-    add(() => `${both} ${queryText(one)}`, mismatchOf(second.answers[at], first.answers[at]));
+    if (!mismatchOf(second.responses[at], before[at])) continue;
+    add(() => `${both} ${queryText(one)}`, mismatchOf(second.responses[at], first.responses[at]));
   }
   return found;
 }
@@ -76,7 +76,7 @@ export function obstacleIn({ failure, runs }: Seen, { commands }: ThreadPlan): s
   if (failure !== undefined || first === undefined) return failure;
   for (const [at, command] of commands.entries()) {
     const [result, snapshot] = [first.results[at], first.snapshots[at]];
-    if (typeof result === 'string' && command.reply !== 'throws') {
+    if (typeof result === 'string' && command.response !== 'throws') {
       return `${applyText(command)} threw an error: ${result}`;
     }
     if (typeof snapshot === 'string') return `snapshot() threw an error: ${snapshot}`;
@@ -102,7 +102,7 @@ function differenceInRun(
 function mismatchOf(one: Sent = '', other: Sent = ''): string | undefined {
   if (typeof one !== 'string' && typeof other !== 'string' && bufferOf(one).equals(other)) return;
   const [found, expected] = [received(one), received(other)];
-  return compareReplies(found, expected) === 'equal' ? undefined : mismatchText(found, expected);
+  return compareResponses(found, expected) === 'equal' ? undefined : mismatchText(found, expected);
 }
 
 function snapshotMismatchOf(one: Sent | undefined, other: Sent | undefined): string | undefined {
@@ -116,6 +116,6 @@ function snapshotMismatchOf(one: Sent | undefined, other: Sent | undefined): str
   return `contained ${excerptsText(found, expected)}`;
 }
 
-function received(sent: Sent): Reply {
-  return typeof sent === 'string' ? 'throws' : replyOf(() => deserialize(sent));
+function received(sent: Sent): MachineResponse {
+  return typeof sent === 'string' ? 'throws' : responseOf(() => deserialize(sent));
 }

@@ -15,7 +15,7 @@
 import { untilSettled } from '../../../base/time/microtasks.ts';
 import { firstWallClockMs } from '../../sim/process-host.ts';
 import { framesText, userFramesOf } from '../calls/call-site.ts';
-import { compareReplies, compareSnapshots } from './compare.ts';
+import { compareResponses, compareSnapshots } from './compare.ts';
 import { dayMs, type Input, yearMs } from './environment.ts';
 import { applyText, queryText, type Replay, type Script } from './replay.ts';
 
@@ -157,7 +157,7 @@ export function stayIdle(replay: Replay): boolean {
   const blank = subject.snapshot();
   // A query that changes the state is diagnosed by another trial.
   const isSteady =
-    results.every(([one, result]) => compareReplies(subject.query(one), result) === 'equal') &&
+    results.every(([one, result]) => compareResponses(subject.query(one), result) === 'equal') &&
     compareSnapshots(subject.snapshot(), blank) === 'equal';
   if (!isSteady) return false;
   for (const round of script.rounds.slice(1)) {
@@ -263,8 +263,8 @@ function runQueries(replay: Replay): void {
 function skipFailures(replay: Replay): void {
   for (const round of replay.script.rounds) {
     for (const command of round) {
-      const reply = replay.applyToControl(command);
-      if (reply !== 'throws') replay.applyToSubject(command, reply);
+      const response = replay.applyToControl(command);
+      if (response !== 'throws') replay.applyToSubject(command, response);
       else {
         const origin = framesText('Thrown', userFramesOf(Object(replay.control.thrown)));
         replay.event = `The second instance skipped ${applyText(command)}, which threw on the first.${origin}`;

@@ -13,7 +13,7 @@ test.serial(
     const store = await storeOf(t);
     const [a, b] = await Promise.all([siteOf(t, store), siteOf(t, store)]);
     b.socket.join('red');
-    b.client.on('ask', (reply) => reply('b'));
+    b.client.on('ask', (respond) => respond('b'));
 
     a.io.to('red').emit('user', { password: 'secret', toJSON: () => 'ann' });
 

@@ -26,7 +26,7 @@ onEachStore(
     const [{ io }, b, c] = sites;
     b.socket.join(['red', 'green']);
     c.socket.join('green');
-    for (const [at, { client }] of sites.entries()) client.on('ask', (reply) => reply(at));
+    for (const [at, { client }] of sites.entries()) client.on('ask', (respond) => respond(at));
     const long = 'é'.repeat(300_000);
 
     io.to('red').to('green').emit('once');
@@ -135,10 +135,10 @@ test.serial(
   async (t) => {
     const sites = await threeSites(t, await storeOf(t));
     const [{ io }, b, c] = sites;
-    const answers = [1, Buffer.from([2]), undefined];
+    const responses = [1, Buffer.from([2]), undefined];
     for (const [at, { client }] of sites.entries()) {
-      client.on('ask', (reply) => (at === 2 ? reply() : reply(answers[at])));
-      client.on('some', (reply) => at === 2 || reply(at));
+      client.on('ask', (respond) => (at === 2 ? respond() : respond(responses[at])));
+      client.on('some', (respond) => at === 2 || respond(at));
     }
     const patient = io.timeout(hangMs);
 
@@ -160,18 +160,18 @@ test.serial('fetchSockets() and serverSideEmit() transfer their data as JSON', a
   b.socket.data = value;
   b.socket.join('red');
   a.io.on('hello', () => t.fail('a server has got its own event'));
-  b.io.on('hello', (given, reply) => reply([given, value]));
-  c.io.on('hello', (_, reply) => reply());
+  b.io.on('hello', (given, respond) => respond([given, value]));
+  c.io.on('hello', (_, respond) => respond());
   const told: unknown[] = [];
   c.io.on('note', (...given) => told.push(given));
 
   const [remote] = await a.io.in('red').fetchSockets();
   a.io.serverSideEmit('note', value, 2);
-  const answers = await a.io.serverSideEmitWithAck('hello', value);
+  const responses = await a.io.serverSideEmitWithAck('hello', value);
 
   t.deepEqual([remote.data, remote.rooms], [json, b.socket.rooms]);
   t.deepEqual(remote.handshake, JSON.parse(JSON.stringify(b.socket.handshake)));
-  t.deepEqual([answers.sort(), told], [[[json, json], undefined], [[json, 2]]]);
+  t.deepEqual([responses.sort(), told], [[[json, json], undefined], [[json, 2]]]);
   t.deepEqual(await a.io.local.fetchSockets(), [a.socket]);
 });
 
@@ -180,7 +180,7 @@ test.serial(
   async (t) => {
     const [a, b, c] = await threeSites(t, await storeOf(t));
     c.socket.data.self = c.socket.data;
-    b.io.on('hello', (reply) => reply('b'));
+    b.io.on('hello', (respond) => respond('b'));
     c.io.on('hello', () => void c.io.close());
 
     const fetching = a.io.timeout(200).fetchSockets();
@@ -201,14 +201,14 @@ test.serial(
     const [a, b] = sites;
     for (const { io } of sites) io.of(/^\/team-\d+$/);
     const visitors = await Promise.all(numbers(100).map((n) => visit(t, b.port, `/team-${n}`)));
-    for (const [n, { client }] of visitors.entries()) client.on('ask', (reply) => reply(n));
-    b.io.of('/team-7').on('hello', (reply) => reply('b'));
+    for (const [n, { client }] of visitors.entries()) client.on('ask', (respond) => respond(n));
+    b.io.of('/team-7').on('hello', (respond) => respond('b'));
 
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       numbers(100).map((n) => a.io.of(`/team-${n}`).timeout(hangMs).emitWithAck('ask')),
     );
 
-    t.deepEqual(answers.flat(), numbers(100));
+    t.deepEqual(responses.flat(), numbers(100));
     t.deepEqual(await a.io.of('/team-7').serverSideEmitWithAck('hello'), ['b']);
     t.is((await a.io.of('/team-7').fetchSockets()).length, 1);
     for (const { client } of visitors) client.close();

@@ -27,7 +27,7 @@ async function start(t: ExecutionContext, place: string, name: string) {
   });
   const { value: port } = await createInterface(child.stdout)[Symbol.asyncIterator]().next();
   const visitor = await visit(t, Number(port));
-  visitor.client.on('ask', (reply) => reply(name));
+  visitor.client.on('ask', (respond) => respond(name));
   return { child, exit, ...visitor };
 }
 

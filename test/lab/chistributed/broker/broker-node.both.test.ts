@@ -35,14 +35,14 @@ test('a node sends nothing but helloResponse until the broker acknowledges it', 
   t.deepEqual([...new Set(broker.sent.map(({ message }) => message['type']))], ['helloResponse']);
 
   broker.acknowledges = true;
-  await broker.until(() => broker.answersTo(id).length > 0);
+  await broker.until(() => broker.responsesTo(id).length > 0);
   await broker.advance(1_000);
 
   t.is(
     broker.sent.findIndex(({ message }) => message['type'] === 'helloResponse'),
     0,
   );
-  t.is(broker.answers.length, 2);
+  t.is(broker.responses.length, 2);
 });
 
 soak(
@@ -89,26 +89,26 @@ test("every node responds to get and set exactly once, with the request's id, ke
 
   for (const name of three) {
     const set = broker.set(name, `key of ${name}`, 'ä\u0000"\ud800');
-    t.like(await broker.answer(set), {
+    t.like(await broker.responseTo(set), {
       source: name,
       message: { type: 'setResponse', id: set, key: `key of ${name}`, value: 'ä\u0000"\ud800' },
     });
     for (const other of three) {
       const get = broker.get(other, `key of ${name}`);
-      t.like(await broker.answer(get), {
+      t.like(await broker.responseTo(get), {
         source: other,
         message: { type: 'getResponse', id: get, key: `key of ${name}`, value: 'ä\u0000"\ud800' },
       });
     }
   }
   const missing = broker.get('node-3', 'foobar');
-  t.deepEqual((await broker.answer(missing)).message, {
+  t.deepEqual((await broker.responseTo(missing)).message, {
     type: 'getResponse',
     id: missing,
     error: 'No such key: foobar',
   });
   await broker.advance(5_000);
-  t.is(broker.answers.length, 13);
+  t.is(broker.responses.length, 13);
 });
 
 soak('values keep their JSON type, and a 500 kB string is stored intact', async (t) => {
@@ -117,9 +117,9 @@ soak('values keep their JSON type, and a 500 kB string is stored intact', async 
 
   for (const value of [5, null, true, '', [1, { a: [] }], 'x'.repeat(500_000)]) {
     const set = broker.set('node-1', 'k', value);
-    t.deepEqual((await broker.answer(set)).message['value'], value);
+    t.deepEqual((await broker.responseTo(set)).message['value'], value);
     const get = broker.get('node-2', 'k');
-    t.deepEqual((await broker.answer(get)).message['value'], value);
+    t.deepEqual((await broker.responseTo(get)).message['value'], value);
   }
 });
 
@@ -127,7 +127,7 @@ test('a set with an invalid key or an oversized value gets an error response wit
   using broker = new PaperBroker(three);
   await broker.startAll();
   const ask = async (key: RecordFields[string], value: RecordFields[string]): Promise<string> =>
-    errorOf(await broker.answer(broker.set('node-2', key, value)));
+    errorOf(await broker.responseTo(broker.set('node-2', key, value)));
 
   t.regex(await ask(null, '1'), /^key is .*; expected a well-formed Unicode string/);
   t.regex(await ask({ a: 1 }, '1'), /^key is .*; expected a well-formed Unicode string/);
@@ -152,7 +152,7 @@ soak(
     broker.publish('node-1', { type: 'get', key: 'a' });
     await broker.advance(5_000);
 
-    t.deepEqual(broker.answers, []);
+    t.deepEqual(broker.responses, []);
   },
 );
 
@@ -166,8 +166,8 @@ soak('a request that arrives during an election is served once there is a leader
   const set = broker.set(others[0] ?? '', 'a', '1');
   const get = broker.get(others[1] ?? '', 'b');
 
-  t.is((await broker.answer(set)).message['value'], '1');
-  t.is(errorOf(await broker.answer(get)), 'No such key: b');
+  t.is((await broker.responseTo(set)).message['value'], '1');
+  t.is(errorOf(await broker.responseTo(get)), 'No such key: b');
 });
 
 for (const role of ['leader', 'follower']) {
@@ -176,31 +176,31 @@ for (const role of ['leader', 'follower']) {
     async (t) => {
       using broker = new PaperBroker(five);
       const leader = await broker.startAll();
-      await broker.answer(broker.set('node-1', 'a', 'old'));
+      await broker.responseTo(broker.set('node-1', 'a', 'old'));
       const lonely = role === 'leader' ? leader : (five.find((name) => name !== leader) ?? '');
       const healthy = five.find((name) => name !== lonely) ?? '';
 
       broker.cut('fail', [lonely]);
       const first = broker.get(lonely, 'a');
       const beganMs = broker.nowMs;
-      await broker.until(() => broker.answersTo(first).length > 0);
-      t.regex(errorOf(broker.answersTo(first)[0] ?? { message: {} }), noQuorum);
+      await broker.until(() => broker.responsesTo(first).length > 0);
+      t.regex(errorOf(broker.responsesTo(first)[0] ?? { message: {} }), noQuorum);
       t.true(broker.nowMs - beganMs <= timeoutMs);
 
       const set = broker.set(healthy, 'a', 'new');
-      t.is((await broker.answer(set)).message['value'], 'new');
+      t.is((await broker.responseTo(set)).message['value'], 'new');
       for (let round = 0; round < 5; round += 1) {
         const askedMs = broker.nowMs;
-        const get = await broker.answer(broker.get(lonely, 'a'));
+        const get = await broker.responseTo(broker.get(lonely, 'a'));
         t.regex(errorOf(get), noQuorum);
         t.true(get.atMs - askedMs <= timeoutMs);
-        const failed = await broker.answer(broker.set(lonely, 'a', 'lost'));
+        const failed = await broker.responseTo(broker.set(lonely, 'a', 'lost'));
         t.regex(errorOf(failed), noQuorum);
       }
 
       broker.held.heal('fail', { deliver: false });
       await broker.advance(1_000);
-      t.is((await broker.answer(broker.get(lonely, 'a'))).message['value'], 'new');
+      t.is((await broker.responseTo(broker.get(lonely, 'a'))).message['value'], 'new');
     },
   );
 }
@@ -210,13 +210,13 @@ soak(
   async (t) => {
     using broker = new PaperBroker(three);
     const leader = await broker.startAll();
-    await broker.answer(broker.set(leader, 'a', '0'));
+    await broker.responseTo(broker.set(leader, 'a', '0'));
     broker.cut('fail', [leader]);
 
-    const answer = await broker.answer(broker.set(leader, 'a', '1'));
+    const response = await broker.responseTo(broker.set(leader, 'a', '1'));
 
-    t.regex(errorOf(answer), /may or may not have been applied/);
-    t.true(answer.atMs <= timeoutMs + 2_000);
+    t.regex(errorOf(response), /may or may not have been applied/);
+    t.true(response.atMs <= timeoutMs + 2_000);
   },
 );
 
@@ -225,15 +225,15 @@ soak(
   async (t) => {
     using broker = new PaperBroker(five);
     const leader = await broker.startAll();
-    await broker.answer(broker.set(leader, 'a', 'of everybody'));
+    await broker.responseTo(broker.set(leader, 'a', 'of everybody'));
     const lines = broker.lines.length;
     broker.cut('minority', [leader]);
     const doomed = broker.set(leader, 'a', 'of the old leader');
-    await broker.answer(doomed);
+    await broker.responseTo(doomed);
     const successor = await broker.untilLeader(lines);
     t.not(successor, leader);
     const set = broker.set(successor, 'a', 'of the new leader');
-    t.is((await broker.answer(set)).message['value'], 'of the new leader');
+    t.is((await broker.responseTo(set)).message['value'], 'of the new leader');
     await broker.advance(3_000);
     t.true(broker.held.held.length > 0);
 
@@ -241,7 +241,7 @@ soak(
     await broker.advance(2_000);
 
     for (const name of five) {
-      const get = await broker.answer(broker.get(name, 'a'));
+      const get = await broker.responseTo(broker.get(name, 'a'));
       t.is(get.message['value'], 'of the new leader', name);
     }
   },
@@ -253,7 +253,7 @@ soak(
     using broker = new PaperBroker(three);
     const leader = await broker.startAll();
     const node = three.find((name) => name !== leader) ?? '';
-    await broker.answer(broker.set(node, 'a', 'of the first incarnation'));
+    await broker.responseTo(broker.set(node, 'a', 'of the first incarnation'));
     const late = broker.sent.filter(({ message }) => message['type'] === 'redirectSetResponse');
     broker.start(node);
     await broker.advance(3_000);
@@ -268,7 +268,7 @@ soak(
     }
 
     t.is(late.length, 2);
-    t.true('error' in (await broker.answer(second)).message);
+    t.true('error' in (await broker.responseTo(second)).message);
   },
 );
 
@@ -294,7 +294,7 @@ soak('unknown and malformed messages are ignored, and the cluster keeps its lead
   for (const message of strange) for (const name of three) broker.publish(name, message);
   await broker.advance(1_000);
 
-  t.is((await broker.answer(broker.set('node-1', 'a', '1'))).message['value'], '1');
+  t.is((await broker.responseTo(broker.set('node-1', 'a', '1'))).message['value'], '1');
   t.is(await broker.untilLeader(), leader);
 });
 
@@ -314,16 +314,16 @@ for (const seed of ['1', '2', '3', '4', '5', '6', '7', '8'].slice(0, times(1, 8)
         await broker.advance(random(600));
         const floor = acknowledged;
         const get = broker.get(five[random(five.length)] ?? '', 'k');
-        const found = (await broker.answer(get)).message;
+        const found = (await broker.responseTo(get)).message;
         if ('value' in found) t.true(Number(found['value']) >= floor, `${round}`);
-        if ('value' in (await broker.answer(set)).message) acknowledged = round;
+        if ('value' in (await broker.responseTo(set)).message) acknowledged = round;
         broker.held.heal('weather', { deliver: random(2) === 0 });
         await broker.advance(random(900));
       }
       await broker.advance(3_000);
 
-      t.is(broker.answers.length, 50);
-      const last = (await broker.answer(broker.get('node-1', 'k'))).message;
+      t.is(broker.responses.length, 50);
+      const last = (await broker.responseTo(broker.get('node-1', 'k'))).message;
       t.true(Number(last['value']) >= acknowledged);
     },
   );

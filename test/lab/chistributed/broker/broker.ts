@@ -13,7 +13,7 @@ import { type Custom, HeldMessages } from './held-messages.ts';
 type Message = Readonly<Record<string, unknown>>;
 
 /** A response, and how long it took. */
-export interface Answer {
+export interface BrokerResponse {
   readonly message: Message;
   readonly afterMs: number;
 }
@@ -36,7 +36,7 @@ export interface StartOptions {
 interface Pending {
   readonly type: string;
   readonly sinceMs: number;
-  readonly resolve: (answer: Answer) => void;
+  readonly resolve: (response: BrokerResponse) => void;
   readonly reject: (error: Error) => void;
 }
 
@@ -135,12 +135,12 @@ export class Broker implements AsyncDisposable {
    * Sends a request to a node. With `mixedWith`, its frames follow the first frames of a message to
    * that other node, because the real broker publishes from two threads without a lock.
    */
-  get(name: string, key: unknown, mixedWith?: string): Promise<Answer> {
+  get(name: string, key: unknown, mixedWith?: string): Promise<BrokerResponse> {
     const message = { type: 'get', id: this.#nextId++, key };
     return this.#request(name, message, mixedWith === undefined ? [] : [mixedWith, '']);
   }
 
-  set(name: string, key: unknown, value: unknown): Promise<Answer> {
+  set(name: string, key: unknown, value: unknown): Promise<BrokerResponse> {
     return this.#request(name, { type: 'set', id: this.#nextId++, key, value });
   }
 
@@ -187,7 +187,7 @@ export class Broker implements AsyncDisposable {
     name: string,
     message: Message & { readonly id: number },
     before: readonly string[] = [],
-  ): Promise<Answer> {
+  ): Promise<BrokerResponse> {
     return new Promise((resolve, reject) => {
       const { type, id } = message;
       const sinceMs = performance.now();
@@ -231,17 +231,17 @@ export class Broker implements AsyncDisposable {
       const ack = JSON.stringify({ type: 'ack', original: message });
       this.#send(this.#router, [identity, '', ack]);
     }
-    if (type === 'getResponse' || type === 'setResponse') this.#answered(message);
+    if (type === 'getResponse' || type === 'setResponse') this.#responded(message);
     else if (type !== 'helloResponse') this.#custom(source ?? '', message);
   }
 
-  #answered(message: Message): void {
+  #responded(message: Message): void {
     const { id, type, error, key, value } = message;
     const pending = this.#pending.get(Number(id));
     const isOk = key !== undefined && value !== undefined;
-    if (pending === undefined || typeof id !== 'number') this.faults.push(`an answer to ${id}`);
+    if (pending === undefined || typeof id !== 'number') this.faults.push(`a response to ${id}`);
     else if (pending.type !== type) this.faults.push(`${type} to another request`);
-    else if (isOk === (error !== undefined)) this.faults.push('an answer with wrong fields');
+    else if (isOk === (error !== undefined)) this.faults.push('a response with wrong fields');
     else {
       this.#pending.delete(id);
       pending.resolve({ message, afterMs: performance.now() - pending.sinceMs });

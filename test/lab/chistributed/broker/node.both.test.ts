@@ -6,14 +6,14 @@ import { parseNodeArguments } from '../../../../src/cli/chi/node-arguments.ts';
 import { loadZeromq } from '../../../../src/lab/chistributed/broker/broker-sockets.ts';
 import { refusingAddress } from '../../../support/refusing-address.ts';
 import { soak, test } from '../../../support/soak.ts';
-import { type Answer, Broker, runNode } from './broker.ts';
+import { Broker, type BrokerResponse, runNode } from './broker.ts';
 
 // Each name is a prefix of the next, because ZeroMQ subscriptions match by prefix.
 const names = ['node-1', 'node-10', 'node-100'];
 const errors = /^(request timed out: no quorum or no leader|the leader was lost before)/;
 
 /** Retries until a majority responds, because elections can be slow on a busy machine. */
-async function served(ask: () => Promise<Answer>): Promise<Answer['message']> {
+async function served(ask: () => Promise<BrokerResponse>): Promise<BrokerResponse['message']> {
   for (let tries = 1; ; tries += 1) {
     const { message } = await ask();
     if (tries === 20 || !errors.test(String(message['error']))) return message;

@@ -10,7 +10,7 @@ import { ManualClock } from '../../../client/manual-clock.ts';
 import { HeldMessages } from './held-messages.ts';
 
 /** A response, and its arrival time in milliseconds since the first node was started. */
-export interface PaperAnswer {
+export interface PaperResponse {
   readonly source: string;
   readonly message: RecordFields;
   readonly atMs: number;
@@ -29,7 +29,7 @@ export class PaperBroker implements Disposable {
   readonly clock: ManualClock = new ManualClock();
   /** All that a node sent to the broker, in order. */
   readonly sent: { readonly source: string; readonly message: RecordFields }[] = [];
-  readonly answers: PaperAnswer[] = [];
+  readonly responses: PaperResponse[] = [];
   readonly lines: string[] = [];
   readonly held: HeldMessages;
   acknowledges: boolean;
@@ -132,14 +132,14 @@ export class PaperBroker implements Disposable {
     );
   }
 
-  answersTo(id: number): readonly PaperAnswer[] {
-    return this.answers.filter(({ message }) => message['id'] === id);
+  responsesTo(id: number): readonly PaperResponse[] {
+    return this.responses.filter(({ message }) => message['id'] === id);
   }
 
   /** Advances time until the request gets a response, and returns the first one. */
-  async answer(id: number): Promise<PaperAnswer> {
-    await this.until(() => this.answersTo(id).length > 0);
-    return this.answersTo(id)[0] as PaperAnswer;
+  async responseTo(id: number): Promise<PaperResponse> {
+    await this.until(() => this.responsesTo(id).length > 0);
+    return this.responsesTo(id)[0] as PaperResponse;
   }
 
   async advance(ms: number): Promise<void> {
@@ -175,7 +175,7 @@ export class PaperBroker implements Disposable {
     if (type === 'helloResponse') {
       if (this.acknowledges) this.publish(source, { type: 'ack', original: message });
     } else if (type === 'getResponse' || type === 'setResponse') {
-      this.answers.push({ source, message, atMs: this.nowMs });
+      this.responses.push({ source, message, atMs: this.nowMs });
     } else this.held.push({ source, destination: String(destination), message });
   }
 

@@ -91,11 +91,11 @@ export class Application implements Member {
     const process = writer.nextProcess();
     writer.add({ process, client: `process ${this.process.pid}`, type: 'invoke', ...request });
     const caller = new Caller(this.store as EmbeddedClient, this.process.clock);
-    const { answer, index } = await caller.execute(request, timeoutMs ? { timeoutMs } : {});
-    if (answer.type === 'ok' && index !== undefined) writer.acknowledged(index);
+    const { response, index } = await caller.execute(request, timeoutMs ? { timeoutMs } : {});
+    if (response.type === 'ok' && index !== undefined) writer.acknowledged(index);
     const { op, key } = request;
-    if (this.process.isAlive) writer.add({ process, op, key, ...answer }, this.#refusal);
-    return answer;
+    if (this.process.isAlive) writer.add({ process, op, key, ...response }, this.#refusal);
+    return response;
   }
 
   #begin(work: () => Promise<void>): void {
@@ -196,9 +196,9 @@ export class Application implements Member {
       // host.
       const { countedAtMs = world.time.nowMs() } = this.#first;
       const { endedAtMs = Number.NaN } = host ?? {};
-      const wasUnanswered = endedAtMs > calledAtMs - wayMsMax && endedAtMs < countedAtMs;
+      const wasAwaitingResponse = endedAtMs > calledAtMs - wayMsMax && endedAtMs < countedAtMs;
       const isSoon = world.time.nowMs() - calledAtMs < wayMsMax;
-      const wasOnItsWay = this.watched === 0 && (isSoon || wasUnanswered);
+      const wasOnItsWay = this.watched === 0 && (isSoon || wasAwaitingResponse);
       const isOutrun = isRaftError(error, 'RAFT_COMPACTED') && wasOnItsWay;
       if (!isExcused && !isOfNodes && !isOutrun) this.#report('a watch goes on', `${error}`);
     }

@@ -57,7 +57,7 @@ export async function runSharingSeed(
  * tables and buffers.
  */
 function drawSharingOptions(prng: Prng): ScenarioOptions {
-  const roomy = { controlBytes: 2 ** 16, bulkBytes: 2 ** 16, answerBytes: 2 ** 16 };
+  const roomy = { controlBytes: 2 ** 16, bulkBytes: 2 ** 16, responseBytes: 2 ** 16 };
   return {
     ...drawOptions(prng),
     ...{ ...roomy, sessionsMax: 1_000, serialWindowMax: 256, forwardsMax: 1_024 },
@@ -214,7 +214,7 @@ class SharingSimulation implements FaultStage {
 
   /** Repeats `attempt` until it no longer reports a problem. */
   async #until(invariant: string, attempt: () => Promise<string | false>): Promise<void> {
-    let text: string | false = 'a call has no answer';
+    let text: string | false = 'a call has no response';
     let isTrying = false;
     if (this.#world.violation !== undefined) return;
     await this.#expect(invariant, () => {

@@ -143,7 +143,7 @@ export class SimulatedProcess implements System, EndOwner {
   }
 
   listen(path: string, onConnection: (connection: Connection) => void): Promise<Disposable> {
-    return this.#answer(() => {
+    return this.#respond(() => {
       const listener = { process: this, onConnection, isOpen: true };
       this.#call('listen', path);
       this.#put(path, { kind: 'socket', listener });
@@ -154,7 +154,7 @@ export class SimulatedProcess implements System, EndOwner {
   }
 
   connect(path: string, reading?: OnReadOptions): Promise<Connection> {
-    return this.#answer(() => {
+    return this.#respond(() => {
       const { listener } = this.#find('connect', path);
       // A socket is reachable only from the machine on which it was created.
       const isHere = listener?.process.options.boot === this.options.boot;
@@ -226,7 +226,7 @@ export class SimulatedProcess implements System, EndOwner {
   }
 
   /** Executes a system call immediately, and delivers its result later. */
-  #answer<T>(call: () => T): Promise<T> {
+  #respond<T>(call: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       try {
         const result = call();

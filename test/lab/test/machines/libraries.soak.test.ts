@@ -40,10 +40,10 @@ async function moduleOf(t, source: string): Promise<URL> {
 
 async function reserve(sim): Promise<void> {
   const users = ['ann', 'bob'];
-  const replies = await Promise.all(
+  const responses = await Promise.all(
     users.map((user) => sim.run(user, (store) => store.submit({ seat: 'A1', user }))),
   );
-  const winners = users.filter((_, at) => replies[at].result);
+  const winners = users.filter((_, at) => responses[at].result);
   if (String(winners) !== (await sim.cluster.query('A1'))) throw new Error('wrong owner');
 }
 

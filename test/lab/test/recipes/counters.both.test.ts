@@ -45,7 +45,7 @@ sized('the HTTP server counts every visit that it responds to, under faults @slo
 });
 
 /** Makes two calls on each of two clients. */
-async function answersOf(sim, callOf): Promise<unknown[]> {
+async function responsesOf(sim, callOf): Promise<unknown[]> {
   const work = async (store) => {
     const call = await callOf(store);
     return [await call(), await call()];
@@ -55,7 +55,7 @@ async function answersOf(sim, callOf): Promise<unknown[]> {
 
 sized('the thread pool example counts every visit exactly once, under faults @slow', async (t) => {
   const result = await simulateEach({ seeds, retry: true }, async (sim) => {
-    const counts = await answersOf(sim, async (store) => {
+    const counts = await responsesOf(sim, async (store) => {
       const countVisit = await runFile('visit.mjs', { connect: () => store });
       return () => countVisit('/');
     });
@@ -73,11 +73,14 @@ sized(
 
     const result = await simulateEach({ seeds, retry: true }, async (sim) => {
       const start = Date.now();
-      const answers = await answersOf(sim, (store) => () => isAllowed(store, '10.0.0.1', 2));
+      const responses = await responsesOf(sim, (store) => () => isAllowed(store, '10.0.0.1', 2));
 
       const minutes = 1 + Math.floor((Date.now() - start) / 60_000);
-      const allowed = answers.filter(Boolean).length;
-      assert.ok(allowed <= 2 * minutes && answers.length - allowed <= 2, `the answers ${answers}`);
+      const allowed = responses.filter(Boolean).length;
+      assert.ok(
+        allowed <= 2 * minutes && responses.length - allowed <= 2,
+        `the answers ${responses}`,
+      );
     });
 
     t.is(result.seeds, seeds.length);

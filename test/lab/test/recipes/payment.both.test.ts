@@ -10,7 +10,7 @@ import { functionOf } from './recipe-code.ts';
 function payments(pay) {
   return async (sim: Sim) => {
     const amounts = [30, 30, 99];
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       amounts.map((amount, at) =>
         restarting(sim, `server ${at}`, async (store) => {
           const call = () => pay(store, 7, amount).catch((error) => error.details.option);
@@ -22,7 +22,7 @@ function payments(pay) {
     const paid = await sim.cluster.get<number>('paid');
     assert.ok(amounts.includes(paid), `${paid} was paid`);
     const expected = amounts.map((one) => Array(2).fill(one === paid ? { id: 7, paid } : 'once'));
-    assert.deepEqual(answers, expected, 'an answer is wrong');
+    assert.deepEqual(responses, expected, 'an answer is wrong');
   };
 }
 

@@ -1,12 +1,12 @@
 /**
- * Tests `Replies`, which sends a node's responses to clients. If a client's ring buffer (its
+ * Tests `Responses`, which sends a node's responses to clients. If a client's ring buffer (its
  * bounded message queue in shared memory) is full, it queues the responses and stops reading that
  * client's requests. A seed in a title identifies the simulator run that found the bug.
  */
 import test from 'ava';
 import { clientFrame, rejectionCode } from '../../../src/protocol/frames.ts';
 import type { Channel } from '../../../src/replica/channel.ts';
-import { Replies } from '../../../src/replica/replies.ts';
+import { Responses } from '../../../src/replica/responses.ts';
 
 /** A channel that is full until `isOpen` is set. */
 class Narrow implements Channel {
@@ -39,15 +39,15 @@ class Narrow implements Channel {
 test('responses that are queued for a full ring buffer are later sent in order and intact (simulator seed 3009)', (t) => {
   const channel = new Narrow();
   const exchange = { channel: () => channel, hold: () => {}, unhold: () => {} };
-  const replies = new Replies(exchange, () => true);
+  const responses = new Responses(exchange, () => true);
   const scratch = Buffer.from('first');
 
-  replies.send({ actor: 9, incarnation: 1, requestId: 1 }, 'control', 67, scratch);
+  responses.send({ actor: 9, incarnation: 1, requestId: 1 }, 'control', 67, scratch);
   scratch.write('other');
-  replies.reject({ actor: 9, incarnation: 1, requestId: 2 }, 'overloaded');
-  replies.reject({ actor: 9, incarnation: 1, requestId: 3 }, 'not-leader');
+  responses.reject({ actor: 9, incarnation: 1, requestId: 2 }, 'overloaded');
+  responses.reject({ actor: 9, incarnation: 1, requestId: 3 }, 'not-leader');
   channel.isOpen = true;
-  replies.flush();
+  responses.flush();
 
   t.deepEqual(
     channel.sent.map(({ requestId }) => requestId),
@@ -59,21 +59,21 @@ test('responses that are queued for a full ring buffer are later sent in order a
 });
 
 for (const [kind, reason] of [
-  [clientFrame.partOfReply, 'answer-too-large'],
-  [clientFrame.writeReply, 'in-doubt'],
+  [clientFrame.partOfResponse, 'response-too-large'],
+  [clientFrame.writeResponse, 'in-doubt'],
 ] as const) {
   test(`a response of kind ${kind} that can never fit in the ring buffer is replaced by the rejection ${reason}`, (t) => {
     const channel = new Narrow();
     channel.isOpen = true;
     const exchange = { channel: () => channel, hold: () => {}, unhold: () => {} };
-    const replies = new Replies(exchange, () => true);
+    const responses = new Responses(exchange, () => true);
 
-    replies.send({ actor: 9, incarnation: 1, requestId: 1 }, 'bulk', kind, Buffer.alloc(257));
+    responses.send({ actor: 9, incarnation: 1, requestId: 1 }, 'bulk', kind, Buffer.alloc(257));
 
     const [refusal] = channel.sent;
     t.like(refusal, { requestId: 1, kind: clientFrame.refusal });
     t.is(refusal?.body.readUInt32LE(0), rejectionCode[reason]);
-    t.is(replies.size, 0);
+    t.is(responses.size, 0);
   });
 }
 
@@ -84,11 +84,11 @@ test('when a client exits with queued responses, the node no longer blocks reque
     hold: (actor: number) => void held.add(actor),
     unhold: (actor: number) => void held.delete(actor),
   };
-  const replies = new Replies(exchange, () => true);
-  replies.reject({ actor: 9, incarnation: 1, requestId: 1 }, 'overloaded');
+  const responses = new Responses(exchange, () => true);
+  responses.reject({ actor: 9, incarnation: 1, requestId: 1 }, 'overloaded');
   t.true(held.has(9));
 
-  replies.forget(9);
+  responses.forget(9);
 
   t.is(held.size, 0);
 });

@@ -52,7 +52,7 @@ export function originOf({ source, sourceIncarnation, correlationId }: Frame): O
 const emptyBody = new Uint8Array(0);
 const rejectionBody = Buffer.alloc(rejectionBytes);
 
-export class Replies {
+export class Responses {
   readonly #exchange: Exchange;
   /**
    * Whether backpressure may be applied to an actor. True for clients; frames from nodes must
@@ -89,7 +89,7 @@ export class Replies {
    * for the control lane.
    */
   laneOf(byteLength: number): Lane {
-    return byteLength <= this.#bounds.controlAnswerBytesMax ? 'control' : 'bulk';
+    return byteLength <= this.#bounds.controlResponseBytesMax ? 'control' : 'bulk';
   }
 
   send(origin: Origin, lane: Lane, kind: number, body: Uint8Array): void {
@@ -133,7 +133,7 @@ export class Replies {
       next += 1;
       if (origin === undefined || origin === nobody) return;
       if (response.length <= entryBytesMax) {
-        this.send(origin, this.laneOf(response.length), clientFrame.writeReply, response);
+        this.send(origin, this.laneOf(response.length), clientFrame.writeResponse, response);
         return;
       }
       // A response can be this large if many conditions failed, because it contains the actual
@@ -149,14 +149,14 @@ export class Replies {
    */
   sendParts(origin: Origin, { bytes, start, end }: ByteRange, entryBytesMax: number): void {
     const total = end - start;
-    const partBytesMax = Math.min(this.#bounds.answerPartBytesMax, entryBytesMax);
+    const partBytesMax = Math.min(this.#bounds.responsePartBytesMax, entryBytesMax);
     for (let offset = 0; offset < total; offset += partBytesMax) {
       // Write the header directly before its part, over bytes that have already been sent.
       const at = start + offset - partHeaderBytes;
       bytes.writeUInt32LE(offset, at);
       bytes.writeUInt32LE(total, at + 4);
       const body = bytes.subarray(at, Math.min(end, start + offset + partBytesMax));
-      this.send(origin, 'bulk', clientFrame.partOfReply, body);
+      this.send(origin, 'bulk', clientFrame.partOfResponse, body);
     }
   }
 
@@ -202,7 +202,7 @@ export class Replies {
     if (channel.refusal !== 'too-large') return channel.refusal !== 'full';
     // The response is too large for the link. The requester is still waiting, so send a rejection
     // instead.
-    const reason = kind === clientFrame.partOfReply ? 'answer-too-large' : 'in-doubt';
+    const reason = kind === clientFrame.partOfResponse ? 'response-too-large' : 'in-doubt';
     const rejection = { lane: 'control', kind: clientFrame.refusal, origin } as const;
     return this.#trySend({ ...rejection, body: this.#encodeRejection(reason) });
   }
