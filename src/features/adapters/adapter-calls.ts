@@ -3,9 +3,9 @@
  * (`api/call-context.ts`). An adapter cannot be given a `tx` or a `lock`, and Keyv swallows errors,
  * so a refused `delete` would silently leave a stale entry.
  */
-import type { Call } from '../../api/bounds/bounded-call.ts';
-import { CallLimit, type CallLimitOptions } from '../../api/bounds/call-limit.ts';
+
 import { currentScope, unscoped } from '../../base/runtime/scope.ts';
+import { type Call, CallLimit, type CallLimitOptions } from '../../for-features.ts';
 
 export class AdapterCalls extends CallLimit {
   override run<T>(work: (call: Call) => Promise<T>, options?: CallLimitOptions): Promise<T> {

@@ -11,8 +11,7 @@
  * to its own window and never to the next one. Concurrent requests from one client are batched into
  * a single write.
  */
-import type { Call } from '../../api/bounds/bounded-call.ts';
-import type { BasicStore, StoreEntry } from '../../api/store.ts';
+
 import {
   checkOption,
   checkOptions,
@@ -22,6 +21,7 @@ import {
 } from '../../base/options/options.ts';
 import { inMicrotask } from '../../base/runtime/promises.ts';
 import { wallClockMs } from '../../base/time/clock.ts';
+import type { BasicStore, Call, StoreEntry } from '../../for-features.ts';
 import { AdapterCalls } from './adapter-calls.ts';
 import { checkFramework } from './framework-version.ts';
 import { KeyQueues } from './key-queues.ts';

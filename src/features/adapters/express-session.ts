@@ -6,7 +6,7 @@
  */
 
 import { Store as BaseStore, type SessionData } from 'express-session';
-import type { BasicStore } from '../../api/store.ts';
+import type { BasicStore } from '../../for-features.ts';
 import { checkFramework } from './framework-version.ts';
 import type { SessionStoreOptions } from './options.ts';
 import { Sessions, withCallback } from './sessions.ts';

@@ -6,7 +6,7 @@
  * each session that it returns in order to recognize Fastify's copy of it later.
  */
 
-import type { BasicStore } from '../../api/store.ts';
+import type { BasicStore } from '../../for-features.ts';
 import type { SessionStoreOptions } from './options.ts';
 import { Sessions, withCallback } from './sessions.ts';
 

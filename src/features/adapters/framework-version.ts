@@ -8,7 +8,7 @@
 import { readFileSync } from 'node:fs';
 import { type RaftError, tryOrUndefined } from '../../base/errors.ts';
 import { optionError } from '../../base/options/options.ts';
-import { builtFile } from '../../built-file.ts';
+import { builtFile } from '../../for-features.ts';
 
 /** The oldest and newest supported major version of each framework. */
 export const frameworkMajors = {

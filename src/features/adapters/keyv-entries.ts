@@ -9,8 +9,7 @@
  * The earlier layouts are usually empty. If `EarlierKeys` can show that for the key, a call takes a
  * single `get` or `set`.
  */
-import type { CodecName } from '../../api/codec.ts';
-import type { BasicStore, Store, Value } from '../../api/store.ts';
+import type { BasicStore, CodecName, Store, Value } from '../../for-features.ts';
 import { applyToJson } from '../shared/to-json.ts';
 import type { CacheNames, PlainEntries } from './entries/entries.ts';
 import { type KeyLayout, type KeyLayouts, layoutsOfKey, storeKeyOf } from './keyv-layouts.ts';

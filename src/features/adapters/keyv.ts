@@ -9,8 +9,6 @@
  * why some getters have side effects.
  */
 import { EventEmitter } from 'node:events';
-import { type Call, unboundedCall } from '../../api/bounds/bounded-call.ts';
-import type { BasicStore } from '../../api/store.ts';
 import {
   anyList,
   checkOption,
@@ -22,6 +20,7 @@ import {
 } from '../../base/options/options.ts';
 import { suggestion } from '../../base/options/similar-names.ts';
 import { wallClockMs } from '../../base/time/clock.ts';
+import { type BasicStore, type Call, unboundedCall } from '../../for-features.ts';
 import { AdapterCalls } from './adapter-calls.ts';
 import type { Entries } from './entries/entries.ts';
 import { Placement, type PlacementOptions, placementOptions } from './entries/placement.ts';

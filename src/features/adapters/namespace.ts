@@ -11,16 +11,26 @@
  */
 
 import { createHash } from 'node:crypto';
-import type { Call } from '../../api/bounds/bounded-call.ts';
-import type { CodecName } from '../../api/codec.ts';
-import { type LateWrites, lateWritesOf } from '../../api/late-writes.ts';
-import type { BasicStore, Key, ReadOptions, SetOptions, Value } from '../../api/store.ts';
-import { infoOf, type SizeLimits, sizeLimitsOf } from '../../api/write-limits.ts';
 import { isRaftError } from '../../base/errors.ts';
 import { invalidValue, type Option, protective } from '../../base/options/options.ts';
-import { jsonToBytes, strictJsonToBytes } from '../../protocol/encoding/json-writer.ts';
-import { valueTooLarge } from '../../protocol/encoding/value-errors.ts';
-import type { ReservedName } from '../../protocol/reserved-keys.ts';
+import {
+  type BasicStore,
+  type Call,
+  type CodecName,
+  infoOf,
+  jsonToBytes,
+  type Key,
+  type LateWrites,
+  lateWritesOf,
+  type ReadOptions,
+  type ReservedName,
+  type SetOptions,
+  type SizeLimits,
+  sizeLimitsOf,
+  strictJsonToBytes,
+  type Value,
+  valueTooLarge,
+} from '../../for-features.ts';
 import { shortText } from '../shared/arguments.ts';
 
 /** An open store, with its codec and size limits. */

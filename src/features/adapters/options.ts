@@ -2,7 +2,7 @@
  * The option types and validation tables that balsa's framework adapters share. They are in a
  * separate file so that importing them does not load any framework.
  */
-import { callTimeout } from '../../api/bounds/call-limit.ts';
+
 import type { RaftError } from '../../base/errors.ts';
 import {
   flag,
@@ -11,6 +11,7 @@ import {
   type OptionTable,
   optionError,
 } from '../../base/options/options.ts';
+import { callTimeout } from '../../for-features.ts';
 import { namespaceOption } from './namespace.ts';
 
 /** The `timeoutMs` option of balsa's adapters for other libraries, such as `KeyvStore`. */

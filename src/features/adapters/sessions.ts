@@ -8,12 +8,15 @@
  * session. A session that was destroyed or has expired in the meantime is not recreated.
  */
 
-import type { Call } from '../../api/bounds/bounded-call.ts';
-import type { CodecName } from '../../api/codec.ts';
-import type { BasicStore, BasicTransaction } from '../../api/store.ts';
-import { sizeLimitsOf } from '../../api/write-limits.ts';
 import { checkOptions, invalidValue } from '../../base/options/options.ts';
 import { wallClockMs } from '../../base/time/clock.ts';
+import {
+  type BasicStore,
+  type BasicTransaction,
+  type Call,
+  type CodecName,
+  sizeLimitsOf,
+} from '../../for-features.ts';
 import { AdapterCalls } from './adapter-calls.ts';
 import { KeyQueues } from './key-queues.ts';
 import {

@@ -15,9 +15,6 @@
  * docs/internals/cache.md describes the design.
  */
 
-import type { Call } from '../../api/bounds/bounded-call.ts';
-import { CallLimit, type CallLimitOptions } from '../../api/bounds/call-limit.ts';
-import type { Store, Transaction, Value } from '../../api/store.ts';
 import { tryOrUndefined } from '../../base/errors.ts';
 import {
   callback,
@@ -27,6 +24,14 @@ import {
   optionError,
 } from '../../base/options/options.ts';
 import { currentScope, unscoped } from '../../base/runtime/scope.ts';
+import {
+  type Call,
+  CallLimit,
+  type CallLimitOptions,
+  type Store,
+  type Transaction,
+  type Value,
+} from '../../for-features.ts';
 import {
   checkCallOptions,
   checkChangeOptions,

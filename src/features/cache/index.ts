@@ -15,7 +15,7 @@
  *   eviction pass deletes the least recently used entries when space runs low.
  * - `format/` defines the stored keys and values, and `old-layout.ts` converts an earlier layout.
  */
-import type { Store, Value } from '../../api/store.ts';
+import type { Store, Value } from '../../for-features.ts';
 import { StoreCache } from './cache.ts';
 import type { Cache, CacheOptions } from './types.ts';
 

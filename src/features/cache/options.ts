@@ -2,7 +2,7 @@
  * Validates the options of `openCache` and the arguments of the cache's methods, and fills in
  * defaults. The `Checked…` types are the validated forms of the public types in `types.ts`.
  */
-import { type CallLimitOptions, callTimeout } from '../../api/bounds/call-limit.ts';
+
 import {
   abortSignal,
   callback,
@@ -17,6 +17,7 @@ import {
   optionError,
   protective,
 } from '../../base/options/options.ts';
+import { type CallLimitOptions, callTimeout } from '../../for-features.ts';
 import { callOptions } from '../shared/arguments.ts';
 
 export interface CheckedCache {

@@ -3,7 +3,7 @@
  * cache handle. Used by `Cache.stats`, the dashboard, the `balsa cache` command, and the code that
  * shrinks caches when the store fills up.
  */
-import type { Store } from '../../api/store.ts';
+import type { Store } from '../../for-features.ts';
 import { namesBelow } from '../shared/names.ts';
 import { traitsOf } from '../shared/traits.ts';
 import { pagesOf } from './capacity/records.ts';

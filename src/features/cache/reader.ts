@@ -12,8 +12,8 @@
  * record the hit, so that eviction can spare the entry.
  */
 
-import type { Store, Value } from '../../api/store.ts';
 import { isThenable } from '../../base/runtime/promises.ts';
+import type { Store, Value } from '../../for-features.ts';
 import { tagPath } from './format/keys.ts';
 import { bytesIn, unpack } from './format/payload.ts';
 import {

@@ -5,7 +5,7 @@
  * stored verbatim (`isPlain`), not those stored as a hash, and it does not check whether an entry's
  * tags were invalidated.
  */
-import type { ReadOptions, Store, Value } from '../../api/store.ts';
+import type { ReadOptions, Store, Value } from '../../for-features.ts';
 import { checkStore } from '../shared/arguments.ts';
 import { bytesIn, unpack } from './format/payload.ts';
 import { isExpired, kindOf, linksOf, payloadOf, type StoredRecord } from './format/record.ts';

@@ -3,7 +3,7 @@
  * interface that `openCache` returns, its options, and its statistics. The implementation is in
  * `cache.ts`.
  */
-import type { BasicTransaction, Value } from '../../api/store.ts';
+import type { BasicTransaction, Value } from '../../for-features.ts';
 
 /** The options of `openCache`. */
 export interface CacheOptions {

@@ -13,13 +13,19 @@
  * job then gets a generated id in the same commit, or just before it if both jobs are large.
  */
 
-import type { Call } from '../../api/bounds/bounded-call.ts';
-import { type LateWrites, lateWritesOf } from '../../api/late-writes.ts';
-import type { AtomicResult, StoreEntry, Transaction } from '../../api/store.ts';
-import { failureOf, settledBy } from '../../api/write-outcome.ts';
 import { isRaftError, RaftError, type Settled } from '../../base/errors.ts';
 import { allSettled } from '../../base/runtime/promises.ts';
 import { onAbort } from '../../base/time/on-abort.ts';
+import {
+  type AtomicResult,
+  type Call,
+  failureOf,
+  type LateWrites,
+  lateWritesOf,
+  type StoreEntry,
+  settledBy,
+  type Transaction,
+} from '../../for-features.ts';
 import { newToken } from '../shared/ambient.ts';
 import { checkSameStore } from '../shared/arguments.ts';
 import { CommitCapacity, noReserve, renamed } from './changes.ts';

@@ -5,8 +5,8 @@
  * can show how far the operation got.
  */
 
-import type { Store } from '../../api/store.ts';
 import { isRaftError } from '../../base/errors.ts';
+import type { Store } from '../../for-features.ts';
 import { traitsOf } from '../shared/traits.ts';
 import { reserve, retried } from './changes.ts';
 import { edit } from './edits.ts';

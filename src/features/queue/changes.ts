@@ -12,8 +12,8 @@
  * which parts a commit may use.
  */
 
-import type { BalsaAtomic } from '../../api/store.ts';
 import { isRaftError } from '../../base/errors.ts';
+import type { BalsaAtomic } from '../../for-features.ts';
 import { newToken, nowMs, random } from '../shared/ambient.ts';
 import { departureCounterOf } from './counters.ts';
 import type { Check, JobStore, StoredJob } from './job-store.ts';

@@ -11,7 +11,7 @@
  * concurrently with many others writes a _delta_ instead: a shard with a unique name. Deltas are
  * merged into the regular shards later.
  */
-import type { Store, StoreEntry } from '../../api/store.ts';
+import type { Store, StoreEntry } from '../../for-features.ts';
 import { newToken, random } from '../shared/ambient.ts';
 import type { StoreTraits } from '../shared/traits.ts';
 import type { QueueLimits } from './limits.ts';

@@ -11,8 +11,12 @@
  * user's transaction.
  */
 
-import { optionalRead } from '../../api/optional-access.ts';
-import type { Transaction, Value, WriteResult } from '../../api/store.ts';
+import {
+  optionalRead,
+  type Transaction,
+  type Value,
+  type WriteResult,
+} from '../../for-features.ts';
 import { checkSameStore } from '../shared/arguments.ts';
 import { renamed, reserve, shrinkToFit, writeChange } from './changes.ts';
 import { raiseHintsFor } from './groups/hints.ts';

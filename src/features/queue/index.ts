@@ -28,8 +28,7 @@
  */
 
 // docs/internals/queue.md describes the design in more detail.
-import { CallLimit } from '../../api/bounds/call-limit.ts';
-import type { Store, Value } from '../../api/store.ts';
+import { CallLimit, type Store, type Value } from '../../for-features.ts';
 import { checkCallOptions, checkStore } from '../shared/arguments.ts';
 import { withoutTransaction } from '../shared/transactions.ts';
 import { queueLimits } from './limits.ts';

@@ -10,8 +10,7 @@
  * the job with its id was running.
  */
 
-import type { Call } from '../../api/bounds/bounded-call.ts';
-import type { Store, StoreEntry, Value } from '../../api/store.ts';
+import type { Call, Store, StoreEntry, Value } from '../../for-features.ts';
 import type { StoreTraits } from '../shared/traits.ts';
 import { Counters } from './counters.ts';
 import {

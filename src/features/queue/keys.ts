@@ -43,7 +43,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { reservedPrefixes } from '../../protocol/reserved-keys.ts';
+import { reservedPrefixes } from '../../for-features.ts';
 import { escapedName } from '../shared/arguments.ts';
 import type { JobState } from './types/index.ts';
 

@@ -4,8 +4,7 @@
  * `listQueues`, `queuePrometheus`, the CLI and the dashboard.
  */
 
-import type { Store } from '../../api/store.ts';
-import { formatMetricFamily, quoted } from '../../status/prometheus-text.ts';
+import { formatMetricFamily, quoted, type Store } from '../../for-features.ts';
 import { nowMs } from '../shared/ambient.ts';
 import { namesBelow } from '../shared/names.ts';
 import { traitsOf } from '../shared/traits.ts';

@@ -6,7 +6,7 @@
  * deleted by the commit that finishes the job. Release 0.4.0 did not know about groups, so it may
  * have left a group marked busy.
  */
-import type { StoreEntry } from '../../api/store.ts';
+import type { StoreEntry } from '../../for-features.ts';
 import { departureCounterOf } from './counters.ts';
 import { freeGroupIfUnheld } from './groups/grace.ts';
 import type { JobStore } from './job-store.ts';

@@ -3,8 +3,9 @@
  * Unlike the public function, `queueOf` also takes the queue's internal limits, so that tests can
  * shrink them.
  */
-import type { Store } from '../../api/store.ts';
+
 import { checkOption, checkOptions } from '../../base/options/options.ts';
+import type { Store } from '../../for-features.ts';
 import { checkStore, nameOption } from '../shared/arguments.ts';
 import { JobStore } from './job-store.ts';
 import type { QueueLimits } from './limits.ts';

@@ -5,8 +5,6 @@
  * `types/` explains what the options mean.
  */
 
-import { type CallLimitOptions, callTimeout } from '../../api/bounds/call-limit.ts';
-import type { Transaction, Value } from '../../api/store.ts';
 import {
   abortSignal,
   checkOption,
@@ -22,6 +20,12 @@ import {
   protective,
   text,
 } from '../../base/options/options.ts';
+import {
+  type CallLimitOptions,
+  callTimeout,
+  type Transaction,
+  type Value,
+} from '../../for-features.ts';
 import {
   type CheckedChange,
   callOptions,

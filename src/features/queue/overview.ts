@@ -2,7 +2,7 @@
  * Read-only summaries of a job queue for the dashboard and the `balsa queue` command: its metrics
  * and settings, its live workers and its schedules.
  */
-import type { Store } from '../../api/store.ts';
+import type { Store } from '../../for-features.ts';
 import { traitsOf } from '../shared/traits.ts';
 import { JobStore } from './job-store.ts';
 import { schedulePath } from './keys.ts';

@@ -11,10 +11,6 @@
  * while the job with its id was running.
  */
 
-import type { Call } from '../../api/bounds/bounded-call.ts';
-import { CallLimit, type CallLimitOptions } from '../../api/bounds/call-limit.ts';
-import type { Value } from '../../api/store.ts';
-import { orRejected } from '../../api/store-errors.ts';
 import { isRaftError, RaftError } from '../../base/errors.ts';
 import {
   anyList,
@@ -25,6 +21,13 @@ import {
   optionError,
 } from '../../base/options/options.ts';
 import { unscoped } from '../../base/runtime/scope.ts';
+import {
+  type Call,
+  CallLimit,
+  type CallLimitOptions,
+  orRejected,
+  type Value,
+} from '../../for-features.ts';
 import { nowMs } from '../shared/ambient.ts';
 import {
   type CheckedChange,

@@ -7,12 +7,16 @@
  * separately inside the record, so the queue can move a job without decoding them. This file also
  * converts thrown values to the stored `JobError`.
  */
-import type { Codec } from '../../api/codec.ts';
-import type { Value } from '../../api/store.ts';
+
 import { isRaftError, RaftError, tryOrUndefined } from '../../base/errors.ts';
 import { inspectText } from '../../base/print/inspect-text.ts';
-import { plainBytesOf } from '../../protocol/bytes.ts';
-import { jsonToBytes, strictJsonToBytes } from '../../protocol/encoding/json-writer.ts';
+import {
+  type Codec,
+  jsonToBytes,
+  plainBytesOf,
+  strictJsonToBytes,
+  type Value,
+} from '../../for-features.ts';
 import { encodeWithToJson } from '../shared/to-json.ts';
 import type { StoreTraits } from '../shared/traits.ts';
 import type { CheckedJob } from './options.ts';

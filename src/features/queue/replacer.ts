@@ -7,10 +7,14 @@
  * last one is written, and they all settle together.
  */
 
-import type { Call } from '../../api/bounds/bounded-call.ts';
-import type { Transaction } from '../../api/store.ts';
-import { failureOf, type Settle, settledBy } from '../../api/write-outcome.ts';
 import { onAbort } from '../../base/time/on-abort.ts';
+import {
+  type Call,
+  failureOf,
+  type Settle,
+  settledBy,
+  type Transaction,
+} from '../../for-features.ts';
 import type { Adder, NewJob } from './adder.ts';
 import { commitEdit, type Decide, editWithin, removalsOf } from './edits.ts';
 import type { JobStore } from './job-store.ts';

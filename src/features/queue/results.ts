@@ -7,8 +7,8 @@
  * returns, so in that case the wait continues until the worker stores the result or dies.
  */
 
-import type { Value } from '../../api/store.ts';
 import { isRaftError, RaftError } from '../../base/errors.ts';
+import type { Value } from '../../for-features.ts';
 import { keepAlive } from '../shared/ambient.ts';
 import type { JobStore, StoredJob } from './job-store.ts';
 import { isSuccessor, successorPath, workerPath } from './keys.ts';

@@ -8,7 +8,6 @@
  */
 
 import { Cron } from 'croner';
-import type { StoreEntry } from '../../api/store.ts';
 import { tryOrUndefined } from '../../base/errors.ts';
 import {
   checkOption,
@@ -17,6 +16,7 @@ import {
   optionError,
   text,
 } from '../../base/options/options.ts';
+import type { StoreEntry } from '../../for-features.ts';
 import { nowMs } from '../shared/ambient.ts';
 import type { Adder } from './adder.ts';
 import { CommitCapacity } from './changes.ts';

@@ -8,9 +8,9 @@
  * attempt.
  */
 
-import { outcomeClaimedBy } from '../../api/write-outcome.ts';
 import { tryOrUndefined } from '../../base/errors.ts';
 import { type FeatureObserver, simulatedObserver } from '../../base/runtime/simulated.ts';
+import { outcomeClaimedBy } from '../../for-features.ts';
 import type { JobStore, StoredJob } from './job-store.ts';
 import { featurePrefix, type StoredState } from './keys.ts';
 import type { JobRecord } from './records.ts';

@@ -14,7 +14,7 @@
  *   that is, moved to `waiting/`.
  */
 
-import type { ExpiryOptions, Transaction, Value } from '../../api/store.ts';
+import type { ExpiryOptions, Transaction, Value } from '../../for-features.ts';
 import { nowMs } from '../shared/ambient.ts';
 import { arrivalCounterOf, type CountedState, departureCounterOf } from './counters.ts';
 import type { JobStore, StoredJob } from './job-store.ts';

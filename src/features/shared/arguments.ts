@@ -4,9 +4,6 @@
  * arguments throw an error that says what was expected.
  */
 
-import { type CallLimitOptions, callTimeout } from '../../api/bounds/call-limit.ts';
-import type { Store, Transaction } from '../../api/store.ts';
-import { reportedInfoOf } from '../../api/write-limits.ts';
 import {
   abortSignal,
   checkOption,
@@ -19,6 +16,13 @@ import {
   optionError,
   protective,
 } from '../../base/options/options.ts';
+import {
+  type CallLimitOptions,
+  callTimeout,
+  reportedInfoOf,
+  type Store,
+  type Transaction,
+} from '../../for-features.ts';
 import { type StoreTraits, traitsOf } from './traits.ts';
 
 export interface CheckedChange extends Required<CallLimitOptions> {

@@ -3,7 +3,7 @@
  * names are derived from their keys, which have the form `ROOT/NAME/…`. The scan skips from one
  * name to the next instead of reading every key.
  */
-import type { Store } from '../../api/store.ts';
+import type { Store } from '../../for-features.ts';
 import { escapedName } from './arguments.ts';
 
 /**

@@ -7,23 +7,29 @@
  * keeps the built-in types that the codec can store, such as `Date`, `URL`, `Map` and `Buffer`.
  */
 import { isProxy } from 'node:util/types';
-import type { Value } from '../../api/store.ts';
 import { isRaftError, tryOrUndefined } from '../../base/errors.ts';
 import { isPlain } from '../../base/options/fields.ts';
-import { keysOfArray } from '../../protocol/encoding/array-keys.ts';
-import { levelsMax } from '../../protocol/encoding/byte-reader.ts';
-import { kindOf, type ObjectKind } from '../../protocol/encoding/kind.ts';
-import { errorOf, setHidden, setProperty } from '../../protocol/encoding/parts.ts';
-import { errorNames } from '../../protocol/encoding/structured-format.ts';
-import { dataFieldsOf, hiddenFieldsOf } from '../../protocol/encoding/structured-writer.ts';
-import { customToJsonOf, rejectInstance, toJsonAdvice } from '../../protocol/encoding/supported.ts';
 import {
   checkValueSize,
+  customToJsonOf,
+  dataFieldsOf,
+  errorNames,
+  errorOf,
+  hiddenFieldsOf,
+  keysOfArray,
+  kindOf,
+  levelsMax,
   mapKey,
   notCloneable,
+  type ObjectKind,
   type PathStep,
-} from '../../protocol/encoding/value-errors.ts';
-import { valueToBytes } from '../../protocol/value.ts';
+  rejectInstance,
+  setHidden,
+  setProperty,
+  toJsonAdvice,
+  type Value,
+  valueToBytes,
+} from '../../for-features.ts';
 
 /**
  * Returns a copy of `value` in which each object with a custom `toJSON` is replaced by the result

@@ -6,10 +6,16 @@
  * method, conservative limits are assumed and the codec is guessed. The adapters do not import this
  * file, which keeps them from loading the codecs.
  */
-import type { BasicStore, StoreInfo } from '../../api/store.ts';
-import { infoOf, type WriteLimits } from '../../api/write-limits.ts';
+
 import { tryOrUndefined } from '../../base/errors.ts';
-import { type CodecName, codecs } from '../../protocol/codecs.ts';
+import {
+  type BasicStore,
+  type CodecName,
+  codecs,
+  infoOf,
+  type StoreInfo,
+  type WriteLimits,
+} from '../../for-features.ts';
 
 /** The result of `store.info()`, with the codec object instead of its name. */
 export interface StoreTraits extends Omit<WriteLimits, 'outstanding'> {

@@ -5,12 +5,15 @@
  * it may serve other callers too.
  */
 
-import { refuseInTransaction, transactionOn } from '../../api/call-context.ts';
-import { orRejected } from '../../api/store-errors.ts';
-import type { PendingCalls } from '../../api/transactions/pending-calls.ts';
-import { reportedInfoOf } from '../../api/write-limits.ts';
 import { tryOrUndefined } from '../../base/errors.ts';
 import { unscoped } from '../../base/runtime/scope.ts';
+import {
+  orRejected,
+  type PendingCalls,
+  refuseInTransaction,
+  reportedInfoOf,
+  transactionOn,
+} from '../../for-features.ts';
 import type { StoreTraits } from './traits.ts';
 
 /** Makes a call whose unvalidated `options` may have a `tx`. */

@@ -10,11 +10,15 @@
  * entry would be stale if `bytesMax` were later removed.
  */
 
-import type { Call } from '../../../api/bounds/bounded-call.ts';
-import type { ReadOptions, Store, Value } from '../../../api/store.ts';
-import { failureOf } from '../../../api/write-outcome.ts';
 import { invalidValue } from '../../../base/options/options.ts';
 import { allSettled } from '../../../base/runtime/promises.ts';
+import {
+  type Call,
+  failureOf,
+  type ReadOptions,
+  type Store,
+  type Value,
+} from '../../../for-features.ts';
 import { isPlain } from '../../cache/format/keys.ts';
 import type { CacheScan } from '../../cache/scan.ts';
 import type { Cache } from '../../cache/types.ts';

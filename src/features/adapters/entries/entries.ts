@@ -6,7 +6,7 @@
  * size-limited cache (`CachedEntries`). `Placement` chooses between them.
  */
 import { createHash } from 'node:crypto';
-import type { ReadOptions, Value } from '../../../api/store.ts';
+import type { ReadOptions, Value } from '../../../for-features.ts';
 import type { OpenedStore } from '../namespace.ts';
 
 /** The entries of one namespace. Keys are the framework's keys, not store keys. */

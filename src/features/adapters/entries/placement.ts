@@ -7,9 +7,8 @@
  * entries are never deleted wholesale like this, because they may be the only copy of their data.
  */
 
-import type { Call } from '../../../api/bounds/bounded-call.ts';
-import type { BasicStore, Store } from '../../../api/store.ts';
 import { type OptionTable, optional } from '../../../base/options/options.ts';
+import type { BasicStore, Call, Store } from '../../../for-features.ts';
 import { StoreCache } from '../../cache/cache.ts';
 import { CacheKeys } from '../../cache/format/keys.ts';
 import { bytesMaxOption } from '../../cache/options.ts';

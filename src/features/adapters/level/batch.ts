@@ -4,9 +4,8 @@
  * `splitBatches` option written in several parts.
  */
 
-import type { BasicStore, Value } from '../../../api/store.ts';
-import { tooLarge } from '../../../api/write-limits.ts';
 import { isRaftError, RaftError } from '../../../base/errors.ts';
+import { type BasicStore, tooLarge, type Value } from '../../../for-features.ts';
 import type { LevelSpace } from './level-space.ts';
 
 /** A put, or a delete if the value is `undefined`. */

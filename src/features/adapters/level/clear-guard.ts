@@ -4,7 +4,7 @@
  * abstract-level ignores options that it does not understand, and `clear` without a range deletes
  * every key. A misspelled range would therefore wipe the database, so this guard rejects it.
  */
-import { rangeFields } from '../../../api/key-range.ts';
+
 import {
   checkOption,
   describe,
@@ -12,6 +12,7 @@ import {
   nameAdvice,
   optionError,
 } from '../../../base/options/options.ts';
+import { rangeFields } from '../../../for-features.ts';
 
 interface Database {
   clear(options?: object): Promise<void>;

@@ -12,9 +12,8 @@
  * until all earlier reads have fixed their revision.
  */
 import { type AbstractDatabaseOptions, AbstractLevel } from 'abstract-level';
-import type { Call } from '../../../api/bounds/bounded-call.ts';
-import type { BasicStore, KeyRange, Value } from '../../../api/store.ts';
 import { checkOptions, copyOptions } from '../../../base/options/options.ts';
+import type { BasicStore, Call, KeyRange, Value } from '../../../for-features.ts';
 import { AdapterCalls } from '../adapter-calls.ts';
 import { checkFramework, unsupportedVersionError } from '../framework-version.ts';
 import { type OpenedStore, prefixOf, readKeysMax, readMany, whenOpen } from '../namespace.ts';

@@ -4,8 +4,7 @@
  * scan at the same revision.
  */
 import { AbstractIterator } from 'abstract-level';
-import type { CallLimit } from '../../../api/bounds/call-limit.ts';
-import type { StoreEntry } from '../../../api/store.ts';
+import type { CallLimit, StoreEntry } from '../../../for-features.ts';
 import {
   isBetween,
   type LevelBound,

@@ -7,13 +7,19 @@
  */
 
 import { isUtf8 } from 'node:buffer';
-import type { CodecName } from '../../../api/codec.ts';
-import { anyKey, asRecordKey, keyBytes } from '../../../api/key-range.ts';
-import type { BasicStore, KeyRange, Value } from '../../../api/store.ts';
-import type { SizeLimits } from '../../../api/write-limits.ts';
 import { describe, optionError } from '../../../base/options/options.ts';
-import { plainBytesOf } from '../../../protocol/bytes.ts';
-import { checkValueSize } from '../../../protocol/encoding/value-errors.ts';
+import {
+  anyKey,
+  asRecordKey,
+  type BasicStore,
+  type CodecName,
+  checkValueSize,
+  type KeyRange,
+  keyBytes,
+  plainBytesOf,
+  type SizeLimits,
+  type Value,
+} from '../../../for-features.ts';
 import type { OpenedStore } from '../namespace.ts';
 
 /** Level's range options. */

@@ -6,10 +6,8 @@
  * revision readable: it starts a scan and leaves it open until the snapshot or iterator is closed.
  */
 import * as level from 'abstract-level';
-import type { Call } from '../../../api/bounds/bounded-call.ts';
-import type { CallLimit } from '../../../api/bounds/call-limit.ts';
-import type { BasicStore, KeyRange } from '../../../api/store.ts';
 import { allSettled } from '../../../base/runtime/promises.ts';
+import type { BasicStore, Call, CallLimit, KeyRange } from '../../../for-features.ts';
 
 /** Pins the store's current revision for a key range, until `close` is called. */
 export class HeldRevision {

@@ -13,8 +13,8 @@
  * (`Watchdog`), and limit the space that frames take (`FrameQuota`, `OrphanCleaner`).
  */
 import type { Adapter } from 'socket.io-adapter';
-import type { BasicStore } from '../../../api/store.ts';
 import { checkOptions } from '../../../base/options/options.ts';
+import type { BasicStore } from '../../../for-features.ts';
 import { checkFramework } from '../framework-version.ts';
 import { whenOpen } from '../namespace.ts';
 import { type Namespace, StoreAdapter } from './adapter.ts';

@@ -7,9 +7,7 @@
  *     socket.io/NAMESPACE/v1/frame/ID/SERIAL   a frame: a batch of its messages, with a TTL
  */
 
-import type { CodecName } from '../../../api/codec.ts';
-import type { Value } from '../../../api/store.ts';
-import { plainBytesOf } from '../../../protocol/bytes.ts';
+import { type CodecName, plainBytesOf, type Value } from '../../../for-features.ts';
 import { prefixOf } from '../namespace.ts';
 
 /** The value of a server's presence key, which reports its progress. */

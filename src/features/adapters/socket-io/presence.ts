@@ -8,8 +8,9 @@
  * If the server dies, the key expires with its lease. If the server hangs, another server deletes
  * the key (`watchdog.ts`).
  */
-import type { Lease } from '../../../api/store.ts';
+
 import { isRaftError } from '../../../base/errors.ts';
+import type { Lease } from '../../../for-features.ts';
 import { jsonToValue, type OpenedStore } from '../namespace.ts';
 import type { ServerRecord } from './keys.ts';
 import type { Reader } from './reader.ts';

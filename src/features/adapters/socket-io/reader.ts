@@ -8,9 +8,9 @@
  * numbers reveal duplicate frames, which are skipped, and missing ones, which are reported.
  */
 
-import type { Change, StoreEntry } from '../../../api/store.ts';
 import { isRaftError } from '../../../base/errors.ts';
 import { sleep, systemClock } from '../../../base/time/clock.ts';
+import type { Change, StoreEntry } from '../../../for-features.ts';
 import { type OpenedStore, valueToJson } from '../namespace.ts';
 import { Inbox } from './frames.ts';
 import { type ServerRecord, valueToFrame } from './keys.ts';

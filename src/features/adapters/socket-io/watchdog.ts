@@ -12,8 +12,9 @@
  * The delay is counted in ticks, and each tick waits for its ping to be written. A server is
  * therefore not blamed for time during which this server or the store was stalled.
  */
-import { infoOf } from '../../../api/write-limits.ts';
+
 import { sleep, systemClock } from '../../../base/time/clock.ts';
+import { infoOf } from '../../../for-features.ts';
 import type { OpenedStore } from '../namespace.ts';
 import type { Reader, ServerState } from './reader.ts';
 import type { Scope } from './scope.ts';

@@ -8,9 +8,9 @@
 
 // Import the package by name, so that this entry point does not bundle a second copy of balsa.
 import { openStore } from 'balsa';
-import { type Call, unboundedCall } from '../../../api/bounds/bounded-call.ts';
 import { optionError } from '../../../base/options/options.ts';
 import { onAbort } from '../../../base/time/on-abort.ts';
+import { type Call, unboundedCall } from '../../../for-features.ts';
 import type { Entries } from '../entries/entries.ts';
 import { Placement } from '../entries/placement.ts';
 import { bindToCall, whenOpen } from '../namespace.ts';

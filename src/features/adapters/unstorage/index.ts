@@ -7,7 +7,6 @@
  * `ItemWatch` turns changes in the store into unstorage events.
  */
 
-import type { BasicStore } from '../../../api/store.ts';
 import {
   anyList,
   callback,
@@ -16,6 +15,7 @@ import {
   invalidValue,
 } from '../../../base/options/options.ts';
 import { wallClockMs } from '../../../base/time/clock.ts';
+import type { BasicStore } from '../../../for-features.ts';
 import { AdapterCalls } from '../adapter-calls.ts';
 import type { Entries } from '../entries/entries.ts';
 import { writeInGroups } from '../namespace.ts';

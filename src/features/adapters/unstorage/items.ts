@@ -9,12 +9,15 @@
  */
 
 import { isAnyArrayBuffer } from 'node:util/types';
-import type { Value } from '../../../api/store.ts';
-import { infoOf } from '../../../api/write-limits.ts';
 import { describe, optionError } from '../../../base/options/options.ts';
 import { wallClockMs } from '../../../base/time/clock.ts';
-import { bufferOf, plainBytesOf } from '../../../protocol/bytes.ts';
-import { valueTooLarge } from '../../../protocol/encoding/value-errors.ts';
+import {
+  bufferOf,
+  infoOf,
+  plainBytesOf,
+  type Value,
+  valueTooLarge,
+} from '../../../for-features.ts';
 import {
   type CacheNames,
   cacheNameOf,

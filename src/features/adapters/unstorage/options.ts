@@ -1,5 +1,5 @@
 /** Declares and validates the options of `balsaDriver`, balsa's driver for unstorage. */
-import type { BasicStore } from '../../../api/store.ts';
+
 import {
   decimal,
   type Filled,
@@ -9,7 +9,7 @@ import {
   protective,
   text,
 } from '../../../base/options/options.ts';
-import type { OpenOptions } from '../../../open-store.ts';
+import type { BasicStore, OpenOptions } from '../../../for-features.ts';
 import { type PlacementOptions, placementOptions } from '../entries/placement.ts';
 import { type AdapterOptions, adapterOptions, type BoundOptions } from '../options.ts';
 

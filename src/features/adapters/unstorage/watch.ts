@@ -6,9 +6,10 @@
  * and resumes. If the store no longer has the history needed to resume, the watch scans the current
  * keys instead, and compares them with the keys that it knew of.
  */
-import type { BasicStore, Value } from '../../../api/store.ts';
+
 import { isRaftError } from '../../../base/errors.ts';
 import { sleep, systemClock, throwLater } from '../../../base/time/clock.ts';
+import type { BasicStore, Value } from '../../../for-features.ts';
 import type { WatchedKeys } from '../entries/entries.ts';
 import { isHashed } from '../namespace.ts';
 

@@ -4,9 +4,16 @@
  * functions. Measuring a cache requires reading its values, because the store does not report the
  * size of a key.
  */
-import { byPage, type PagedEntries, withoutValues } from '../../../api/optional-access.ts';
-import type { ReadRange, Store, StoreEntry } from '../../../api/store.ts';
+
 import { isRaftError } from '../../../base/errors.ts';
+import {
+  byPage,
+  type PagedEntries,
+  type ReadRange,
+  type Store,
+  type StoreEntry,
+  withoutValues,
+} from '../../../for-features.ts';
 import type { StoredRecord } from '../format/record.ts';
 import { type CacheSpace, requestBytesOf } from '../format/space.ts';
 

@@ -13,8 +13,9 @@
  * unused grants, including those of dead processes. Every commit that uses a grant must therefore
  * check its epoch.
  */
-import type { ExpiryOptions } from '../../../api/store.ts';
+
 import { isRaftError } from '../../../base/errors.ts';
+import type { ExpiryOptions } from '../../../for-features.ts';
 import { nowMs } from '../../shared/ambient.ts';
 import { type Usage, usageOf } from '../../shared/usage.ts';
 import { checkConflicts, pause } from '../backoff.ts';

@@ -6,8 +6,9 @@
  * ms while it is changing. When the caches exceed their share, `shrinkCaches` runs an eviction pass
  * (`EvictionPass`) on each of them, including caches that this process never opened.
  */
-import type { Store } from '../../../api/store.ts';
+
 import { isRaftError } from '../../../base/errors.ts';
+import type { Store } from '../../../for-features.ts';
 import { startBackgroundTimer } from '../../shared/ambient.ts';
 import { type Usage, usageOf } from '../../shared/usage.ts';
 import type { CacheSpace } from '../format/space.ts';

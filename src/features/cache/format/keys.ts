@@ -15,8 +15,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { reservedPrefixes } from '../../../protocol/reserved-keys.ts';
-import { isWellFormed } from '../../../protocol/text.ts';
+import { isWellFormed, reservedPrefixes } from '../../../for-features.ts';
 import { escapedName } from '../../shared/arguments.ts';
 
 /** The prefix of every key of every cache, in any format version. */

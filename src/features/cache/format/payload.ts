@@ -6,13 +6,19 @@
  * codec the store uses.
  */
 import { isUint8Array } from 'node:util/types';
-import type { Value } from '../../../api/store.ts';
 import { isRaftError, tryOrUndefined } from '../../../base/errors.ts';
-import { bufferOf, unpooled } from '../../../protocol/bytes.ts';
-import { customToJsonOf } from '../../../protocol/encoding/supported.ts';
-import { checkValueSize } from '../../../protocol/encoding/value-errors.ts';
-import { isWellFormed } from '../../../protocol/text.ts';
-import { checkBytes, decodeValue, requireAttached, valueToBytes } from '../../../protocol/value.ts';
+import {
+  bufferOf,
+  checkBytes,
+  checkValueSize,
+  customToJsonOf,
+  decodeValue,
+  isWellFormed,
+  requireAttached,
+  unpooled,
+  type Value,
+  valueToBytes,
+} from '../../../for-features.ts';
 import { applyToJson } from '../../shared/to-json.ts';
 
 /**

@@ -13,7 +13,7 @@
  * A record with a text payload is one string. With a binary payload it is the pair
  * `[header, bytes]`.
  */
-import { plainBytesOf } from '../../../protocol/bytes.ts';
+import { plainBytesOf } from '../../../for-features.ts';
 import { nowMs } from '../../shared/ambient.ts';
 import { readBase36, toBase36 } from './keys.ts';
 import type { Payload, ValueKind } from './payload.ts';

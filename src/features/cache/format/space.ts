@@ -7,11 +7,15 @@
  * which count toward the cache's size limit.
  */
 
-import { type LateWrites, lateWritesOf } from '../../../api/late-writes.ts';
-import type { Store, Value } from '../../../api/store.ts';
 import { tryOrUndefined } from '../../../base/errors.ts';
 import { type FeatureObserver, simulatedObserver } from '../../../base/runtime/simulated.ts';
-import { bufferOf } from '../../../protocol/bytes.ts';
+import {
+  bufferOf,
+  type LateWrites,
+  lateWritesOf,
+  type Store,
+  type Value,
+} from '../../../for-features.ts';
 import { TokenSource } from '../../shared/ambient.ts';
 import type { StoreTraits } from '../../shared/traits.ts';
 import type { CacheLimits } from '../limits.ts';

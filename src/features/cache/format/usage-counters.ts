@@ -17,7 +17,7 @@
  * All values except `state` have a fixed length, so a full store still accepts an eviction pass's
  * updates.
  */
-import type { Atomic, Store, StoreEntry } from '../../../api/store.ts';
+import type { Atomic, Store, StoreEntry } from '../../../for-features.ts';
 import { readBase36, toBase36 } from './keys.ts';
 import type { CacheSpace } from './space.ts';
 

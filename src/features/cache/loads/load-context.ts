@@ -12,12 +12,16 @@
  * Inside `withLock`, an error of the store is private, because the caller's lock may be its cause.
  */
 
-import { type Activity, enclosing, type Load } from '../../../api/call-context.ts';
-import type { Value } from '../../../api/store.ts';
-import { isSameStore } from '../../../api/store-info.ts';
-import type { TransactionRun } from '../../../api/transactions/run.ts';
 import { describe, optionError } from '../../../base/options/options.ts';
 import { activitiesIn, Scope } from '../../../base/runtime/scope.ts';
+import {
+  type Activity,
+  enclosing,
+  isSameStore,
+  type Load,
+  type TransactionRun,
+  type Value,
+} from '../../../for-features.ts';
 import type { CacheSpace } from '../format/space.ts';
 
 interface LoadOutcome {

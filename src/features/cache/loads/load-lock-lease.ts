@@ -7,7 +7,7 @@
  * locks of a handle share one reference-counted lease, which is opened on demand and closed after a
  * second without use.
  */
-import type { Lease } from '../../../api/store.ts';
+import type { Lease } from '../../../for-features.ts';
 import { type Cancel, startBackgroundTimer } from '../../shared/ambient.ts';
 import type { CacheSpace } from '../format/space.ts';
 

@@ -11,8 +11,9 @@
  * tag tokens (the versions of its tags). A delete, overwrite or invalidation during the load thus
  * keeps the value from being served.
  */
-import { outcomeClaimedBy } from '../../../api/write-outcome.ts';
+
 import { isRaftError } from '../../../base/errors.ts';
+import { outcomeClaimedBy } from '../../../for-features.ts';
 import type { SizeLimit } from '../capacity/size-limit.ts';
 import type { SpaceAllocator } from '../capacity/space-allocator.ts';
 import { tagPath } from '../format/keys.ts';

@@ -21,7 +21,7 @@
  */
 
 import assert from 'node:assert';
-import type { Value } from '../../../api/store.ts';
+import type { Value } from '../../../for-features.ts';
 import { pause } from '../backoff.ts';
 import { copyOf, type Packed } from '../format/payload.ts';
 import type { CheckedCache } from '../options.ts';

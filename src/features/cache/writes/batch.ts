@@ -14,7 +14,7 @@
  * new epoch, which cancels earlier reservations.
  */
 import assert from 'node:assert';
-import type { Atomic } from '../../../api/store.ts';
+import type { Atomic } from '../../../for-features.ts';
 import { isEvictionRunning } from '../capacity/eviction-pass.ts';
 import { payloadOf, recordOf, type StoredRecord } from '../format/record.ts';
 import { type CacheSpace, requestBytesOf } from '../format/space.ts';

@@ -9,7 +9,7 @@
  * load.
  */
 
-import type { ExpiryOptions } from '../../../api/store.ts';
+import type { ExpiryOptions } from '../../../for-features.ts';
 import { nowMs } from '../../shared/ambient.ts';
 import type { Packed } from '../format/payload.ts';
 import {

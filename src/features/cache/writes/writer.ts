@@ -16,9 +16,9 @@
  */
 
 import assert from 'node:assert';
-import { failureOf } from '../../../api/write-outcome.ts';
 import { isRaftError } from '../../../base/errors.ts';
 import { allSettled } from '../../../base/runtime/promises.ts';
+import { failureOf } from '../../../for-features.ts';
 import { backOff, overloadedError } from '../backoff.ts';
 import type { SpaceAllocator } from '../capacity/space-allocator.ts';
 import { linksOf } from '../format/record.ts';

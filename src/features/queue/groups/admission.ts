@@ -23,7 +23,7 @@
  * - `grace.ts` frees a group after a cancellation.
  */
 
-import { assert } from '../../../raft/assert.ts';
+import { assert } from '../../../for-features.ts';
 import { commitAll, moved, movedAsIs } from '../changes.ts';
 import type { JobStore, StoredJob } from '../job-store.ts';
 import { groupIn } from '../keys.ts';

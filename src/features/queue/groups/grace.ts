@@ -7,7 +7,7 @@
  * may be dead or frozen, every worker also starts a timer, and frees the group once the grace
  * period is over.
  */
-import type { Change as KeyChange } from '../../../api/store.ts';
+import type { Change as KeyChange } from '../../../for-features.ts';
 import { type Cancel, startRealTimer } from '../../shared/ambient.ts';
 import { reserve } from '../changes.ts';
 import type { Check, JobStore } from '../job-store.ts';

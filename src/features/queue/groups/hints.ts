@@ -17,9 +17,13 @@
  * until then a job with a lower priority may start first.
  */
 
-import { optionalRead, optionalWrite } from '../../../api/optional-access.ts';
-import type { Transaction, Value } from '../../../api/store.ts';
-import { failureOf } from '../../../api/write-outcome.ts';
+import {
+  failureOf,
+  optionalRead,
+  optionalWrite,
+  type Transaction,
+  type Value,
+} from '../../../for-features.ts';
 import { reserve } from '../changes.ts';
 import type { JobStore, StoredJob } from '../job-store.ts';
 import { fencePath, priorityIn, priorityMax } from '../keys.ts';

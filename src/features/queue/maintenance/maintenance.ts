@@ -17,9 +17,9 @@
  * (`worker/rotation.ts`).
  */
 
-import type { Change as KeyChange } from '../../../api/store.ts';
 import { isRaftError } from '../../../base/errors.ts';
 import { allSettled } from '../../../base/runtime/promises.ts';
+import type { Change as KeyChange } from '../../../for-features.ts';
 import { nowMs } from '../../shared/ambient.ts';
 import { commitAll, dueStateOf, movedAsIs } from '../changes.ts';
 import { isDelta } from '../counters.ts';

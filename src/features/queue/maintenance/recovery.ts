@@ -11,7 +11,7 @@
  * (`Rotation`).
  */
 
-import { outcomeClaimedBy } from '../../../api/write-outcome.ts';
+import { outcomeClaimedBy } from '../../../for-features.ts';
 import {
   afterWorkerLoss,
   checkSuccessors,

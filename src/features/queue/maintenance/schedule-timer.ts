@@ -7,7 +7,7 @@
  * succeeds.
  */
 
-import type { Change as KeyChange } from '../../../api/store.ts';
+import type { Change as KeyChange } from '../../../for-features.ts';
 import { nowMs } from '../../shared/ambient.ts';
 import { fireSchedules, readSchedules, scheduleOf } from '../schedules.ts';
 import { rotationStepMs } from '../worker/rotation.ts';

@@ -10,8 +10,9 @@
  * nothing for the feature. Instead, each worker tracks the `meta/next/` keys through its watch, and
  * checks an id whenever its job may have finished.
  */
-import type { Change as KeyChange } from '../../../api/store.ts';
+
 import { allSettled } from '../../../base/runtime/promises.ts';
+import type { Change as KeyChange } from '../../../for-features.ts';
 import { nowMs } from '../../shared/ambient.ts';
 import { moved } from '../changes.ts';
 import { type Edit, edit, type JobsWithId, removalsOf } from '../edits.ts';

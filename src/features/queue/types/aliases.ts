@@ -1,5 +1,5 @@
 /** Deprecated aliases of the job queue's public types, kept for compatibility with 0.7.0. */
-import type { Value } from '../../../api/store.ts';
+import type { Value } from '../../../for-features.ts';
 import type { Job, JobHandler } from './job.ts';
 import type { QueueMetrics } from './metrics.ts';
 import type { Queue } from './queue.ts';

@@ -1,5 +1,5 @@
 /** The public types of a job handler, and of the running job that it receives. */
-import type { Transaction, Value } from '../../../api/store.ts';
+import type { Transaction, Value } from '../../../for-features.ts';
 import type { QueueCallOptions } from './call-options.ts';
 
 /** One attempt at a job, as passed to a worker's handler. */

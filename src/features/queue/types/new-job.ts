@@ -1,5 +1,5 @@
 /** The public types for adding jobs to a queue. */
-import type { Transaction } from '../../../api/store.ts';
+import type { Transaction } from '../../../for-features.ts';
 import type { AddCallOptions } from './call-options.ts';
 
 /** Options that control how a job is run. */

@@ -1,5 +1,5 @@
 /** The public `Queue` interface, with the settings that apply to a whole queue. */
-import type { Value } from '../../../api/store.ts';
+import type { Value } from '../../../for-features.ts';
 import type { QueueCallOptions } from './call-options.ts';
 import type { JobHandler } from './job.ts';
 import type { JobCounts, QueueMetrics } from './metrics.ts';

@@ -1,5 +1,5 @@
 /** The public types of a job queue's cron schedules. */
-import type { Value } from '../../../api/store.ts';
+import type { Value } from '../../../for-features.ts';
 import type { AddCallOptions } from './call-options.ts';
 import type { JobOptions } from './new-job.ts';
 

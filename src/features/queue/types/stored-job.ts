@@ -1,5 +1,5 @@
 /** The public types for reading, retrying and removing the stored jobs of a queue. */
-import type { Transaction, Value } from '../../../api/store.ts';
+import type { Transaction, Value } from '../../../for-features.ts';
 import type { QueueCallOptions } from './call-options.ts';
 
 /**

@@ -1,5 +1,5 @@
 /** The public types of a job queue worker: its options, events and methods. */
-import type { Value } from '../../../api/store.ts';
+import type { Value } from '../../../for-features.ts';
 import type { Job } from './job.ts';
 import type { JobState } from './stored-job.ts';
 

@@ -16,12 +16,10 @@
  *     over       the outcome is decided, and whatever the handler still does is ignored
  */
 
-import { refuseInTransaction } from '../../../api/call-context.ts';
-import type { Value } from '../../../api/store.ts';
 import { RaftError } from '../../../base/errors.ts';
 import { checkOption, optionError } from '../../../base/options/options.ts';
 import { currentScope, unscoped } from '../../../base/runtime/scope.ts';
-import { assert } from '../../../raft/assert.ts';
+import { assert, refuseInTransaction, type Value } from '../../../for-features.ts';
 import { type Cancel, startRealTimer, startTimer } from '../../shared/ambient.ts';
 import { moved, reserve } from '../changes.ts';
 import { groupGraceMs } from '../groups/grace.ts';

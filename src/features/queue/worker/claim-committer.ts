@@ -14,7 +14,7 @@
  * queue's _fence_ key, which is written, for example, when the queue is paused, its limits change,
  * or a running job is cancelled.
  */
-import type { MoveResult } from '../../../api/store.ts';
+import type { MoveResult } from '../../../for-features.ts';
 import { type Batch, batchOf, isFailure } from '../changes.ts';
 import type { PriorityGate } from '../groups/priority-gate.ts';
 import type { Check, StoredJob } from '../job-store.ts';

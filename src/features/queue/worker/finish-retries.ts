@@ -8,8 +8,7 @@
  * space_, the headroom that a full store still offers to writes that request it.
  */
 
-import type { CallLimitOptions } from '../../../api/bounds/call-limit.ts';
-import { isRejectedForSize } from '../../../api/write-outcome.ts';
+import { type CallLimitOptions, isRejectedForSize } from '../../../for-features.ts';
 import { nowMs } from '../../shared/ambient.ts';
 import type { JobRecord } from '../records.ts';
 import { isRepeatableLastAttempt } from '../writer.ts';

@@ -16,12 +16,10 @@
  * `finish-retries.ts` has the rules for retries and their timeouts.
  */
 
-import type { Transaction } from '../../../api/store.ts';
-import { asJoined } from '../../../api/transactions/pending-calls.ts';
-import { outcomeClaimedBy } from '../../../api/write-outcome.ts';
 import { callback, checkOption } from '../../../base/options/options.ts';
 import { runInScope, type Scope } from '../../../base/runtime/scope.ts';
 import { onAbort } from '../../../base/time/on-abort.ts';
+import { asJoined, outcomeClaimedBy, type Transaction } from '../../../for-features.ts';
 import { type Cancel, nowMs, startRealTimer } from '../../shared/ambient.ts';
 import { checkCallOptions } from '../../shared/arguments.ts';
 import { pendingCallsOf } from '../../shared/transactions.ts';

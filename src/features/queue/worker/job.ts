@@ -4,8 +4,8 @@
  * that is running the job (`attempt.ts`).
  */
 
-import type { Transaction, Value } from '../../../api/store.ts';
 import { tryOrUndefined } from '../../../base/errors.ts';
+import type { Transaction, Value } from '../../../for-features.ts';
 import type { JobStore, StoredJob } from '../job-store.ts';
 import type { Job } from '../types/index.ts';
 

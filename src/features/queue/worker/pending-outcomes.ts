@@ -12,8 +12,7 @@
  * later.
  */
 
-import type { MoveResult } from '../../../api/store.ts';
-import { outcomeClaimedBy } from '../../../api/write-outcome.ts';
+import { type MoveResult, outcomeClaimedBy } from '../../../for-features.ts';
 import {
   type Batch,
   checkSuccessors,

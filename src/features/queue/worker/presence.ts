@@ -11,9 +11,9 @@
  */
 
 import { setMaxListeners } from 'node:events';
-import type { Lease, LeaseId } from '../../../api/store.ts';
 import { RaftError } from '../../../base/errors.ts';
 import { onAbort } from '../../../base/time/on-abort.ts';
+import type { Lease, LeaseId } from '../../../for-features.ts';
 import { newToken } from '../../shared/ambient.ts';
 import { reserve } from '../changes.ts';
 import type { JobStore, StoredJob, WorkerRecord } from '../job-store.ts';

@@ -7,8 +7,9 @@
  * about once per interval. Tokens refill only while the handler is neither calling nor waiting, so
  * a tight loop stops waiting for commits no matter how slow the store is.
  */
-import type { Value } from '../../../api/store.ts';
+
 import { isRaftError } from '../../../base/errors.ts';
+import type { Value } from '../../../for-features.ts';
 import { type Cancel, nowMs, pause, startRealTimer } from '../../shared/ambient.ts';
 import type { JobStore, StoredJob } from '../job-store.ts';
 import type { Packed } from '../records.ts';

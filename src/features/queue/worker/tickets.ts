@@ -16,9 +16,9 @@
  * The claim is still conditional on each of its jobs. A wrong guess therefore costs a commit, but
  * never gives a job to two workers.
  */
-import type { StoreEntry } from '../../../api/store.ts';
+
 import { isRaftError } from '../../../base/errors.ts';
-import { assert } from '../../../raft/assert.ts';
+import { assert, type StoreEntry } from '../../../for-features.ts';
 import { type Batch, reserve } from '../changes.ts';
 import type { Check, JobStore } from '../job-store.ts';
 import type { Presence } from './presence.ts';

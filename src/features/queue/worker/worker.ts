@@ -21,15 +21,19 @@
 
 import { AsyncResource } from 'node:async_hooks';
 import { EventEmitter } from 'node:events';
-import { type CallLimitOptions, callClock } from '../../../api/bounds/call-limit.ts';
-import { type Activity, enclosing } from '../../../api/call-context.ts';
-import { orRejected } from '../../../api/store-errors.ts';
 import { isRaftError, RaftError } from '../../../base/errors.ts';
 import { checkOptions, optionError } from '../../../base/options/options.ts';
 import { inNewScope, unscoped } from '../../../base/runtime/scope.ts';
 import { CallDeadline } from '../../../base/time/call-deadline.ts';
 import { onAbort } from '../../../base/time/on-abort.ts';
 import { timedOut } from '../../../base/time/waiting.ts';
+import {
+  type Activity,
+  type CallLimitOptions,
+  callClock,
+  enclosing,
+  orRejected,
+} from '../../../for-features.ts';
 import { keepAlive, nowMs, pause } from '../../shared/ambient.ts';
 import { callOptions } from '../../shared/arguments.ts';
 import type { Adder } from '../adder.ts';

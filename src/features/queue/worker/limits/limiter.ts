@@ -27,7 +27,7 @@
  * unchanged. An earlier claim is thus included in the count, and a later one fails.
  */
 import { isRaftError } from '../../../../base/errors.ts';
-import { assert } from '../../../../raft/assert.ts';
+import { assert } from '../../../../for-features.ts';
 import { nowMs } from '../../../shared/ambient.ts';
 import { type Batch, reserve } from '../../changes.ts';
 import type { Check, JobStore } from '../../job-store.ts';

@@ -9,7 +9,7 @@
  * replacing the entry with the starts that were actually made.
  */
 
-import { assert } from '../../../../raft/assert.ts';
+import { assert } from '../../../../for-features.ts';
 import { type Cancel, nowMs, startBackgroundTimer } from '../../../shared/ambient.ts';
 import type { Rotation } from '../rotation.ts';
 import {

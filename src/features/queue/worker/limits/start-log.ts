@@ -10,7 +10,7 @@
  * merged. A copy is kept outside the queue's prefix, so that `clear` does not reset the rate limit.
  */
 
-import type { BalsaAtomic } from '../../../../api/store.ts';
+import type { BalsaAtomic } from '../../../../for-features.ts';
 import { nowMs } from '../../../shared/ambient.ts';
 import { reserve } from '../../changes.ts';
 import type { Check, JobStore } from '../../job-store.ts';
