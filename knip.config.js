@@ -7,11 +7,11 @@ export default {
     'workers/*.ts',
     'benchmarks/*.ts',
     'web/*/page.ts',
-    'build/grpc/*.js',
+    'build/{for-source,grpc/*}.js',
     'examples/**/*.ts',
     'test/**/*.test.ts',
     'test/**/fixtures/*.ts',
-    'test/runner/{groups.js,shared-process.ts}',
+    'test/runner/{groups.js,property-seed.ts,shared-process.ts,watch.js}',
     'test/generated/releases/{child,run}.ts',
     'test/lab/test/pairs/compare.ts',
     'test/{mutation/cache-seeds,mutation/etcd-seeds,mutation/network-seeds,mutation/queue-seeds,mutation/score,package/managers,platforms/run,releases/add-names,releases/largest/raise,releases/old-tests/run,tidy/count,web/take-pictures}.ts',
@@ -28,11 +28,7 @@ export default {
     'build/reference/**/*.ts',
   ],
   ignoreBinaries: ['wine', 'etcd', 'prlimit', 'redis-server', 'script', 'unshare'],
-  // The alias resolves only in an installed package, and the paths only from dist/.
-  ignoreUnresolved: [
-    '#grpc-by-version',
-    '../../../../build/entries.js',
-    '../../../test/runner/parts.js',
-  ],
+  // The alias resolves only in an installed package.
+  ignoreUnresolved: ['#grpc-by-version'],
   ignoreExportsUsedInFile: true,
 };

@@ -18,7 +18,7 @@ import {
   Supervisor,
 } from '../src/actor/index.ts';
 import { systemClock } from '../src/base/time/clock.ts';
-import { builtFile } from '../src/built-file.ts';
+import { moduleFile } from '../src/built-file.ts';
 import {
   countLatency,
   emptyLatencies,
@@ -63,7 +63,7 @@ const floodFramesMax = 16_384;
 /** The length of the JIT warm-up, as a fraction of the measured time. */
 const warmUpShare = 0.25;
 
-const worker = builtFile('workers/mailbox-peer.js');
+const worker = moduleFile('workers/mailbox-peer');
 
 /**
  * Floods the other thread's mailbox, and returns the number of messages that it receives per

@@ -12,7 +12,7 @@ import { ms } from '../src/base/format/figures.ts';
 import { spreadOf } from '../src/base/format/spread.ts';
 import { integer } from '../src/base/options/options.ts';
 import { setting } from '../src/base/options/setting.ts';
-import { builtFile } from '../src/built-file.ts';
+import { moduleFile } from '../src/built-file.ts';
 import type { ClusterOptions } from '../src/cluster/public-options.ts';
 import { openScript } from '../src/replica/node/node-script.ts';
 import { type Benchmark, benchmark } from './harness/benchmark.ts';
@@ -23,7 +23,7 @@ interface Case {
   readonly program: string;
 }
 
-const importBalsa = `await import(${JSON.stringify(builtFile('src/index.js').href)})`;
+const importBalsa = `await import(${JSON.stringify(moduleFile('src/index').href)})`;
 
 const cases: readonly Case[] = [
   { what: "import 'balsa'", program: timed(importBalsa) },

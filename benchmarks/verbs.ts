@@ -17,7 +17,7 @@ import { spreadOf } from '../src/base/format/spread.ts';
 import { integer } from '../src/base/options/options.ts';
 import { setting } from '../src/base/options/setting.ts';
 import { systemClock } from '../src/base/time/clock.ts';
-import { builtFile } from '../src/built-file.ts';
+import { moduleFile } from '../src/built-file.ts';
 import type { Cluster } from '../src/cluster/cluster.ts';
 import { clientsOnPool, openLoadPool } from '../src/lab/load/clients.ts';
 import { writeKeys } from '../src/lab/load/load.ts';
@@ -248,7 +248,7 @@ async function memoryOf(cluster: Cluster): Promise<number> {
  */
 const writer = (name: string): string => `
   import { workerData as turns } from 'node:worker_threads';
-  const { connect } = await import(${JSON.stringify(builtFile('src/index.js').href)});
+  const { connect } = await import(${JSON.stringify(moduleFile('src/index').href)});
   const store = await connect(${JSON.stringify({ name })});
   setInterval(() => {}, 1_000);
   for (let done = 0; ; done += 1) {

@@ -1,5 +1,5 @@
-/** Runs esbuild on what the compiler has left in dist/. */
-import { mkdirSync, writeFileSync } from 'node:fs';
+/** Runs esbuild, and writes its output with the licences of the bundled packages. */
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { basename, dirname, relative } from 'node:path';
 import { build } from 'esbuild';
 import { lessCode } from './less-code.js';
@@ -67,7 +67,10 @@ export async function bundle(options, alsoOf = () => []) {
       if (options.sourcemap) content += `//# sourceMappingURL=${basename(path)}.map\n`;
     }
     mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, content, { mode: text.startsWith('#!') ? 0o755 : 0o644 });
+    // A thread of another process may be starting from this file.
+    const draft = `${path}.${process.pid}`;
+    writeFileSync(draft, content, { mode: text.startsWith('#!') ? 0o755 : 0o644 });
+    renameSync(draft, path);
   }
   return packagesIn(Object.values(metafile.outputs));
 }

@@ -1,54 +1,32 @@
 /**
- * Compiles files to dist/, each by itself. `verbatimModuleSyntax` and `isolatedDeclarations` see to
- * it that the result does not depend on other files.
- *
- * esbuild would be as quick. But it prints other code, and the mutants replace the compiler's.
+ * Compiles the source for the package, into JavaScript and declarations. The bundles of the package
+ * are made from this output, because only the compiler lowers `using` correctly (`less-code.js`).
  */
-import { spawnSync } from 'node:child_process';
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 
-const compilerOptions = {
-  noCheck: true,
-  noResolve: true,
-  noEmit: false,
-  incremental: false,
-  tsBuildInfoFile: null,
-  types: [],
-};
+export const compiledFolder = '.cache/compiled';
+
+/** The path of a relative import up to its `.ts`, in a statement or in `import()`. */
+const importedPath =
+  /(^(?:import|export) (?:.* from )?|\bimport\()(['"]\.\.?\/[^'"]+)\.ts(?=['"])/gm;
 
 /**
- * @param {string} config
- * @param {readonly string[]} paths
+ * The compiled file of a module.
+ * @param {string} module Its path in the project, without an extension.
  */
-function emit(config, paths) {
-  if (paths.length === 0) return true;
-  const files = paths.map((path) => `../${path}`);
-  const project = 'dist/changed.json';
-  writeFileSync(
-    project,
-    JSON.stringify({ extends: `../${config}`, compilerOptions, files, include: [] }),
-  );
-  const words = ['node_modules/typescript/bin/tsc', '-p', project];
-  // Standard output belongs to the command that needs the build.
-  return spawnSync(process.execPath, words, { stdio: ['ignore', 2, 2] }).status === 0;
+export function compiled(module) {
+  return `${compiledFolder}/${module}.js`;
 }
 
-/**
- * Removes the output of the files that are gone. Returns false after it has printed syntax errors.
- * @param {readonly string[]} paths
- * @returns {boolean}
- */
-export function compile(paths) {
-  const modules = paths.filter((path) => /^(?!web\/).*(?<!\.d)\.ts$/.test(path));
-  for (const path of modules) {
-    // The package has a copy of each example beside its source.
-    if (path.startsWith('examples/')) rmSync(path.replace(/ts$/, 'js'), { force: true });
-    for (const suffix of ['d.ts', 'js', 'js.map']) {
-      rmSync(`dist/${path.slice(0, -2)}${suffix}`, { force: true });
-    }
+export function compile() {
+  rmSync(compiledFolder, { recursive: true, force: true });
+  const words = ['node_modules/typescript/bin/tsc', '--project', 'build/tsconfig.package.json'];
+  // Standard output belongs to the command that needs the build.
+  execFileSync(process.execPath, words, { stdio: ['ignore', 2, 2] });
+  // The compiler's `rewriteRelativeImportExtensions` skips declarations. It also wraps the argument
+  // of every other `import()` in a call, which hides its `webpackIgnore` comment.
+  for (const path of globSync(`${compiledFolder}/**/*.{js,ts}`)) {
+    writeFileSync(path, readFileSync(path, 'utf8').replace(importedPath, '$1$2.js'));
   }
-  const present = modules.filter((path) => existsSync(path));
-  const tests = present.filter((path) => path.startsWith('test/'));
-  const others = present.filter((path) => !path.startsWith('test/'));
-  return emit('tsconfig.json', others) && emit('test/tsconfig.json', tests);
 }

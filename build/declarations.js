@@ -10,10 +10,11 @@
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { posix } from 'node:path';
+import { compiledFolder } from './compile.js';
 
-const relativeImport = /(?<=(?:from |import ?\(?)['"])\.\.?\/[^'"]+\.[jt]s(?=['"])/g;
+const relativeImport = /(?<=(?:from |import ?\(?)['"])\.\.?\/[^'"]+\.js(?=['"])/g;
 
-/** @param {Record<string, string>} entries The module in dist/src/ for each name. */
+/** @param {Record<string, string>} entries The module below src/ for each name. */
 export function writeDeclarations(entries) {
   const needed = new Set();
   for (const [name, module] of Object.entries(entries)) {
@@ -43,9 +44,7 @@ function declarationOf(module) {
 
 /** @param {string} module */
 function read(module) {
-  const text = readFileSync(`dist/src/${declarationOf(module)}`, 'utf8');
-  // The compiler keeps the `.ts` of the source's imports.
-  return text.replace(relativeImport, (specifier) => specifier.replace(/ts$/, 'js'));
+  return readFileSync(`${compiledFolder}/src/${declarationOf(module)}`, 'utf8');
 }
 
 /**

@@ -37,8 +37,7 @@ const shortened = new Map();
 const withShortModules = {
   name: 'short-modules',
   setup({ onLoad, onResolve }) {
-    onLoad({ filter: /[\\/]dist[\\/](src|benchmarks|workers)[\\/].*\.js$/ }, async ({ path }) => {
-      if (path.includes('node_modules', process.cwd().length)) return undefined;
+    onLoad({ filter: /\.cache[\\/]compiled[\\/].*\.js$/ }, async ({ path }) => {
       if (!shortened.has(path)) shortened.set(path, shorten(path));
       return { contents: await shortened.get(path) };
     });

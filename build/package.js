@@ -1,22 +1,23 @@
 /**
  * Makes what the package has:
  *
- *     lib/       the program of dist/ in few files, with types; ES modules have maps
+ *     lib/       the program in few files, with types; ES modules have maps
  *     examples/  the examples, because Node.js runs no TypeScript in node_modules
  *
  * The thread of a node and a page must work without any other file. So they contain the packages
  * that they use, and their licences. All other code imports the dependencies in package.json,
  * except for `alwaysBundled`.
  */
-import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, globSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { bundle, bundled, common, commonJs, published } from './bundle.js';
+import { compile, compiled, compiledFolder } from './compile.js';
 import { writeDeclarations } from './declarations.js';
 import { embed } from './embedded.js';
 import { entries } from './entries.js';
 import { noticeFile } from './notices.js';
 import { buildPages } from './pages.js';
 import { splitForCommonJs, withWholeLibrary } from './shared-code.js';
-import { buildNode, buildThread, threadText, withoutMap } from './threads.js';
+import { buildThreads, threadText, withoutMap } from './threads.js';
 
 const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
 
@@ -72,12 +73,10 @@ const comlink = {
 
 /** Builds the threads and the pages, which the library embeds. */
 async function buildEmbedded() {
-  const checkFile = 'dist/workers/check-bundle.js';
-  const [node, gateway, router, check, pages] = await Promise.all([
-    buildNode('lib'),
-    buildThread('lib', 'gateway'),
-    buildThread('lib', 'router'),
-    bundle({ ...common, entryPoints: ['dist/workers/check-history.js'], outfile: checkFile }),
+  const checkFile = `${compiledFolder}/workers/check-bundle.js`;
+  const [{ node, gateway, router }, check, pages] = await Promise.all([
+    buildThreads('lib', compiled),
+    bundle({ ...common, entryPoints: [compiled('workers/check-history')], outfile: checkFile }),
     buildPages(),
   ]);
   const thread = (path, name, packages) => ({ text: threadText(path, name), packages });
@@ -138,29 +137,34 @@ async function buildLibrary(embedded) {
 
 /** @param {string} out */
 function programAt(out) {
-  return { in: `dist/${out}.js`, out };
+  return { in: compiled(out), out };
 }
 
 /** @param {import('./entries.js').Entry['kind']} kind */
 function entriesOf(kind) {
   return entries
     .filter((entry) => entry.kind === kind)
-    .map(({ name, module }) => ({ in: `dist/src/${module}.js`, out: `src/${name}` }));
+    .map(({ name, module }) => ({ in: compiled(`src/${module}`), out: `src/${name}` }));
 }
 
 function copyExamples() {
-  const names = readdirSync('examples', { recursive: true, encoding: 'utf8' });
-  for (const name of names.filter((name) => name.endsWith('.ts'))) {
-    const compiled = `examples/${name.replace(/ts$/, 'js')}`;
-    writeFileSync(compiled, withoutMap(`dist/${compiled}`));
+  for (const path of globSync('examples/**/*.ts')) {
+    const module = path.replace(/\.ts$/, '');
+    writeFileSync(`${module}.js`, withoutMap(compiled(module)));
   }
 }
 
 export async function buildPackage() {
+  const began = new Date();
+  // The tests keep archives of the package.
+  for (const old of ['lib', '.cache/archives']) rmSync(old, { recursive: true, force: true });
+  compile();
   await buildLibrary(await buildEmbedded());
   cpSync('build/grpc', 'lib/src/grpc', { recursive: true });
   writeDeclarations(Object.fromEntries(entries.map(({ name, module }) => [name, `${module}.js`])));
   copyExamples();
-  // It comes last: build.js takes the package to be whole if it exists.
-  writeFileSync('lib/THIRD-PARTY-NOTICES.txt', noticeFile([...bundled].sort()));
+  // This file comes last, and its time tells the tests which source the package is built from.
+  const notices = 'lib/THIRD-PARTY-NOTICES.txt';
+  writeFileSync(notices, noticeFile([...bundled].sort()));
+  utimesSync(notices, began, began);
 }

@@ -1,10 +1,10 @@
-/** Bundles web/ to dist/web/. */
+/** Bundles web/ to .cache/bundles/web/. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { bundle } from './bundle.js';
 
 /** Users save and share pages, so these carry the licence of balsa, too. */
 export async function buildPages() {
-  const outdir = 'dist/web';
+  const outdir = '.cache/bundles/web';
   const entryPoints = readdirSync('web', { recursive: true, encoding: 'utf8' })
     .map((path) => path.replaceAll('\\', '/'))
     .filter((path) => /\/page\.\w+$/.test(path))

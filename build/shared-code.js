@@ -7,6 +7,7 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
 import { build } from 'esbuild';
+import { compiled } from './compile.js';
 import { lessCode } from './less-code.js';
 
 /** @typedef {import('esbuild').BuildOptions} BuildOptions */
@@ -19,7 +20,7 @@ import { lessCode } from './less-code.js';
  */
 export function withWholeLibrary(paths) {
   const files = new Set(paths.map((path) => resolve(path)));
-  const line = `\nimport ${JSON.stringify(resolve('dist/src/index.js'))};\n`;
+  const line = `\nimport ${JSON.stringify(resolve(compiled('src/index')))};\n`;
   return {
     name: 'whole-library',
     setup({ onLoad }) {
@@ -49,7 +50,7 @@ const chunksAsCommonJs = {
  * @returns {Promise<BuildOptions>}
  */
 export async function splitForCommonJs(options) {
-  const outdir = 'dist/chunks';
+  const outdir = '.cache/chunks';
   rmSync(outdir, { recursive: true, force: true });
   const plugins = [...(options.plugins ?? []), ...lessCode];
   const { metafile } = await build({

@@ -7,7 +7,7 @@
  *     workers/router-bundle.cjs   the router, which applies network faults
  */
 import { readFileSync } from 'node:fs';
-import { modulePart } from '../dist/src/replica/node/node-script.js';
+import { modulePart } from '../src/replica/node/node-script.ts';
 import { bundle, commonJs, published } from './bundle.js';
 
 /** @typedef {import('esbuild').BuildOptions} BuildOptions */
@@ -18,7 +18,6 @@ import { bundle, commonJs, published } from './bundle.js';
  * @type {BuildOptions}
  */
 const nodeFile = {
-  entryPoints: ['dist/src/replica/node/node.js'],
   format: 'cjs',
   banner: { js: "(function (module, require, importModule) { 'use strict';" },
   footer: {
@@ -33,28 +32,23 @@ ${modulePart.end}`,
   },
 };
 
-/** @param {string} folder */
-export async function buildNode(folder) {
-  await bundle({
-    ...published,
-    ...commonJs,
-    entryPoints: ['dist/workers/replica-start.js'],
-    outfile: `${folder}/workers/replica-start.cjs`,
-  });
-  return bundle({ ...published, ...nodeFile, outfile: `${folder}/workers/replica-bundle.js` });
-}
-
 /**
+ * Writes these files into a folder. Resolves to the packages that each thread contains.
  * @param {string} folder
- * @param {'gateway' | 'router'} name
+ * @param {(module: string) => string} fileOf Finds a module, given its path without an extension.
  */
-export function buildThread(folder, name) {
-  return bundle({
-    ...published,
-    format: 'cjs',
-    entryPoints: [`dist/workers/${name}.js`],
-    outfile: `${folder}/workers/${name}-bundle.cjs`,
-  });
+export async function buildThreads(folder, fileOf) {
+  const build = (module, name, options) => {
+    const files = { entryPoints: [fileOf(module)], outfile: `${folder}/workers/${name}` };
+    return bundle({ ...published, format: 'cjs', ...options, ...files });
+  };
+  const [node, gateway, router] = await Promise.all([
+    build('src/replica/node/node', 'replica-bundle.js', nodeFile),
+    build('workers/gateway', 'gateway-bundle.cjs'),
+    build('workers/router', 'router-bundle.cjs'),
+    build('workers/replica-start', 'replica-start.cjs', commonJs),
+  ]);
+  return { node, gateway, router };
 }
 
 /**

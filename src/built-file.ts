@@ -10,12 +10,45 @@ import { isNodeJs } from './base/runtime/engine.ts';
 // are missing in that case too, so any base URL will do.
 const here: string = import.meta.url ?? 'file:///';
 
+/** Whether this is the TypeScript source in a clone, and not the built package. */
+const isSource = here.endsWith('.ts');
+
 /**
- * Resolves `path` against the root of the build output. This relies on being one level below that
- * root: this module is built to src/built-file.js, and every bundle is also placed in src/.
+ * Resolves `path` against the root of the code: the clone, or lib/ in the package. This relies on
+ * being one level below that root, where this module and every bundle of the package are.
  */
-export function builtFile(path: string): URL {
+export function codeFile(path: string): URL {
   return new URL(`../${path}`, here);
+}
+
+/** Locates a file that ships beside the code, such as `package.json` or a page of the manual. */
+export function packageFile(path: string): URL {
+  return codeFile(isSource ? path : `../${path}`);
+}
+
+/** Locates a module that has its own file in the package. `path` has no extension. */
+export function moduleFile(path: string): URL {
+  return codeFile(`${path}.${isSource ? 'ts' : 'js'}`);
+}
+
+/** Locates a file that only a bundler can make: the script of a thread, or a file of a page. */
+export function bundleFile(path: string): URL {
+  if (!isSource) return codeFile(path);
+  bundleSource();
+  return codeFile(`.cache/bundles/${path}`);
+}
+
+/**
+ * Bundles the threads and pages of the source. It does so once for a process and its children, so a
+ * new program always runs the current source.
+ */
+export function bundleSource(): void {
+  if (process.env['BALSA_BUNDLED'] === here) return;
+  const { execFileSync } = process.getBuiltinModule('node:child_process');
+  const { fileURLToPath } = process.getBuiltinModule('node:url');
+  const env = { ...process.env, NODE_OPTIONS: '' };
+  execFileSync(process.execPath, [fileURLToPath(codeFile('build/for-source.js'))], { env });
+  process.env['BALSA_BUNDLED'] = here;
 }
 
 /** Decodes a file that the build inlined into the code as gzipped base64 (`build/embedded.js`). */

@@ -76,7 +76,7 @@ export {
   settledBy,
 } from './api/write-outcome.ts';
 // Helpers that have nothing to do with a store.
-export { builtFile } from './built-file.ts';
+export { codeFile } from './built-file.ts';
 export type { OpenOptions } from './open-store.ts';
 
 // The encoding of values.

@@ -6,7 +6,7 @@
 
 import { Supervisor } from '../../src/actor/supervisor/supervisor.ts';
 import { createMemberTable } from '../../src/base/memory/member-table.ts';
-import { builtFile } from '../../src/built-file.ts';
+import { moduleFile } from '../../src/built-file.ts';
 import type { Client } from '../../src/client/client.ts';
 import { openClient } from '../../src/client/port.ts';
 import { bulkBytesOf } from '../../src/cluster/inflight-window.ts';
@@ -18,7 +18,7 @@ export interface Baseline extends AsyncDisposable {
   readonly client: Client;
 }
 
-const soloWorker = builtFile('workers/solo.js');
+const soloWorker = moduleFile('workers/solo');
 
 /**
  * Starts the baseline's thread and opens a client to it. Rejects with the same errors as

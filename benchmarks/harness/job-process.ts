@@ -7,7 +7,7 @@
  */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { builtFile } from '../../src/built-file.ts';
+import { moduleFile } from '../../src/built-file.ts';
 import type { Jobs } from '../jobs/jobs.ts';
 import { exitText, PeerFailure } from './peer-failure.ts';
 
@@ -17,8 +17,8 @@ export interface JobOptions {
   readonly entry?: string | undefined;
 }
 
-const program = fileURLToPath(builtFile('workers/job.js'));
-const ownEntry = builtFile('src/index.js').href;
+const program = fileURLToPath(moduleFile('workers/job'));
+const ownEntry = moduleFile('src/index').href;
 
 /** Returns the Node.js command-line arguments that run a job. */
 export function jobArguments(name: keyof Jobs, input: object, entry: string = ownEntry): string[] {

@@ -7,7 +7,7 @@
  */
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import { builtFile } from '../../src/built-file.ts';
+import { moduleFile } from '../../src/built-file.ts';
 import { type BareNode, counter, incrementAndNotify } from './bare-node.ts';
 import { PeerFailure } from './peer-failure.ts';
 
@@ -25,7 +25,7 @@ export class LatencyFloor implements AsyncDisposable {
     this.#threads = ['leader', 'follower'].map((role) => {
       const file = directory === '' ? undefined : join(directory, role);
       const workerData: BareNode = { counters, isLeader: role === 'leader', file };
-      return new Worker(builtFile('workers/bare-node.js'), { workerData }).on('error', (cause) => {
+      return new Worker(moduleFile('workers/bare-node'), { workerData }).on('error', (cause) => {
         this.#failure = new PeerFailure(
           `A worker thread that measures the minimum write latency failed: ${cause}`,
           { cause },

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { makeReference } from './reference.ts';
 
-const root = fileURLToPath(new URL('../../../', import.meta.url));
+const root = fileURLToPath(new URL('../../', import.meta.url));
 const { pages, problems } = await makeReference(root);
 for (const [path, text] of pages) {
   mkdirSync(dirname(join(root, path)), { recursive: true });

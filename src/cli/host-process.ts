@@ -13,7 +13,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { Preloads } from '../actor/supervisor/preloads.ts';
 import { type ErrorRecord, packError, RaftError, unpackError } from '../base/errors.ts';
 import { untilAborted } from '../base/time/call-deadline.ts';
-import { builtFile } from '../built-file.ts';
+import { moduleFile } from '../built-file.ts';
 import { type Operator, type OperatorOptions, openAsOperator } from '../cluster/shared/operator.ts';
 
 /** The parameters of the child process, passed as JSON in its first argument. */
@@ -33,7 +33,7 @@ export async function openWithChildHost(
   const exits = new Map<ChildProcess, Promise<unknown>>();
   const delegate = async (): Promise<void> => {
     const parameters: HostParameters = { dataDir, timeoutMs, mayUpgrade, seed };
-    const child = fork(builtFile('workers/directory-host.js'), [JSON.stringify(parameters)], {
+    const child = fork(moduleFile('workers/directory-host'), [JSON.stringify(parameters)], {
       ...Preloads.ofThisThread().forChildProcess(),
       detached: true,
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],

@@ -1,9 +1,9 @@
 /** Reads balsa's version from its `package.json`, for `balsa --version` and reports. */
 
 import { readFileSync } from 'node:fs';
-import { builtFile } from '../built-file.ts';
+import { packageFile } from '../built-file.ts';
 
 export function version(): string {
-  const manifest = JSON.parse(readFileSync(builtFile('../package.json'), 'utf8'));
+  const manifest = JSON.parse(readFileSync(packageFile('package.json'), 'utf8'));
   return (manifest as { version: string }).version;
 }

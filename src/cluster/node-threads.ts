@@ -11,7 +11,7 @@ import { existsSync } from 'node:fs';
 import type { StartActor } from '../actor/behavior.ts';
 import { currentThreadHost, type Host, HostThread, importUnbundled } from '../actor/host.ts';
 import type { Supervisor } from '../actor/supervisor/supervisor.ts';
-import { builtFile } from '../built-file.ts';
+import { bundleFile } from '../built-file.ts';
 import { compileWhile, loadNode, scriptPath } from '../replica/node/node-script.ts';
 import type { ResolvedOptions } from './options.ts';
 import { threadSource } from './thread-source.ts';
@@ -27,7 +27,7 @@ const threadFile = 'workers/replica-start.cjs';
  */
 export function nodeScriptUrlOf({ worker }: ResolvedOptions): URL {
   if (worker !== undefined) return new URL(worker);
-  const file = builtFile(threadFile);
+  const file = bundleFile(threadFile);
   const text = existsSync(file) && existsSync(scriptPath()) ? undefined : threadSource('node');
   return text === undefined ? file : new URL(`data:text/javascript,${encodeURIComponent(text)}`);
 }
@@ -41,7 +41,7 @@ export function startNodes<Result>(
   worker: URL,
   start: () => Result,
 ): Result {
-  const runsScript = autostart && threads > 0 && worker.href === builtFile(threadFile).href;
+  const runsScript = autostart && threads > 0 && worker.href === bundleFile(threadFile).href;
   return runsScript ? compileWhile(start) : start();
 }
 
@@ -64,7 +64,7 @@ let startNode: StartActor<never> | undefined;
 
 /** Loads the node code into the current thread, for `threads: 0`. */
 async function loadHere({ href }: URL): Promise<StartActor<never>> {
-  if (href !== builtFile(threadFile).href) {
+  if (href !== bundleFile(threadFile).href) {
     return (await importUnbundled<{ startHere: StartActor<never> }>(`${href}#here`)).startHere;
   }
   startNode ??= loadNode(importUnbundled).startNode;

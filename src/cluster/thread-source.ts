@@ -8,7 +8,7 @@
  */
 
 import { existsSync } from 'node:fs';
-import { builtFile, embeddedText } from '../built-file.ts';
+import { bundleFile, embeddedText } from '../built-file.ts';
 
 /** These constants are defined by the package build (`build/embedded.js`). */
 declare const NODE_THREAD: string | undefined;
@@ -26,7 +26,7 @@ export function threadSource(name: 'node' | 'gateway' | 'router'): string | unde
  * missing.
  */
 export function threadUrl(name: 'gateway' | 'router'): URL {
-  const file = builtFile(`workers/${name}-bundle.cjs`);
+  const file = bundleFile(`workers/${name}-bundle.cjs`);
   const text = existsSync(file) ? undefined : threadSource(name);
   if (text === undefined) return file;
   const source = `const require = process.getBuiltinModule;${text}`;

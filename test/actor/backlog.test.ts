@@ -59,7 +59,7 @@ test.serial(
   async (t) => {
     const supervisor = new Supervisor();
     t.teardown(() => supervisor[Symbol.asyncDispose]());
-    const pages = new URL('./fixtures/pages.js', import.meta.url);
+    const pages = new URL('./fixtures/pages.ts', import.meta.url);
     const { ref } = await supervisor.start({ id: 'a', worker: pages });
     const count = 200;
     const sleeper = new Int32Array(new SharedArrayBuffer(4));

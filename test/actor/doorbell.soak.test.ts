@@ -26,7 +26,7 @@ for (const canBlock of [false, true]) {
         const links = mailboxes.map(({ owner }) => allocateLink(sender, owner));
         for (const [id, link] of links.entries()) mailboxes[id]?.attach(link);
         const workerData = { buffers: space.buffers, links, roundsDone, step: sender };
-        const worker = new Worker(new URL('fixtures/ringing.js', import.meta.url), { workerData });
+        const worker = new Worker(new URL('fixtures/ringing.ts', import.meta.url), { workerData });
         t.teardown(() => void worker.terminate());
       }
       let frames = 0;

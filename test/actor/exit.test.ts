@@ -7,7 +7,7 @@ import test from 'ava';
 const run = promisify(execFile);
 
 test('a disposed supervisor leaves no thread, timer, port or listener behind @slow', async (t) => {
-  const program = fileURLToPath(new URL('./fixtures/leaves-nothing.js', import.meta.url));
+  const program = fileURLToPath(new URL('./fixtures/leaves-nothing.ts', import.meta.url));
 
   // This rejects if the program does not exit and has to be killed.
   const { stdout, stderr } = await run(process.execPath, [program], { timeout: 20_000 });

@@ -21,7 +21,7 @@ import { until } from '../support/until.ts';
 import { Journal, perform, type Send } from './fixtures/party.ts';
 import { deathOf, eventOf, obligingWorker as worker } from './fixtures/waits.ts';
 
-const carelessWorker = new URL('./fixtures/careless-thread.js', import.meta.url);
+const carelessWorker = new URL('./fixtures/careless-thread.ts', import.meta.url);
 
 function supervise(t: ExecutionContext, bulkBytes = 2 ** 22): Supervisor {
   const supervisor = new Supervisor({ backoff: { initialMs: 0 }, linkOptions: { bulkBytes } });
@@ -262,7 +262,7 @@ for (const timing of ['sync', 'microtask'] as const) {
     async (t) => {
       const supervisor = supervise(t);
       const journal = new Journal();
-      const worker = new URL('./fixtures/party-thread.js', import.meta.url);
+      const worker = new URL('./fixtures/party-thread.ts', import.meta.url);
       const { actor } = await supervisor.start({
         id: 'a',
         worker,

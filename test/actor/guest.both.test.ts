@@ -34,7 +34,7 @@ class GuestThread {
   }
 
   static async start(port: GuestPort): Promise<GuestThread> {
-    const thread = new Worker(new URL('./fixtures/guest-thread.js', import.meta.url), {
+    const thread = new Worker(new URL('./fixtures/guest-thread.ts', import.meta.url), {
       workerData: { port },
     });
     const [{ value }] = await once(thread, 'message');
@@ -362,7 +362,7 @@ test.serial(
   async (t) => {
     await using supervisor = new Supervisor({ actorsMax: 2 });
     const hasCalled = new Int32Array(new SharedArrayBuffer(4));
-    const worker = new Worker(new URL('./fixtures/guest-call.js', import.meta.url), {
+    const worker = new Worker(new URL('./fixtures/guest-call.ts', import.meta.url), {
       workerData: { port: supervisor.openPort([]), hasCalled },
     });
     // Block this thread, so that it sees the guest's request only while the guest's thread is

@@ -19,7 +19,7 @@ const waits = ['watch', 'aborted watch', 'lock', 'result'];
 
 /** Runs the fixture until it exits, and returns the waits that have ended. */
 async function waitsEndedIn(...words: string[]): Promise<string[]> {
-  const program = fileURLToPath(new URL('fixtures/waiter.js', import.meta.url));
+  const program = fileURLToPath(new URL('fixtures/waiter.ts', import.meta.url));
   const run = promisify(execFile)(process.execPath, [program, ...words], { timeout: hangMs });
   return (await run).stdout.trim().split('\n');
 }
@@ -61,7 +61,7 @@ test.serial(
     await using cluster = await createCluster({ size: 1, threads: 0 });
     const program = `
     const { parentPort, workerData } = require('node:worker_threads');
-    import(${JSON.stringify(import.meta.resolve('../../src/index.js'))}).then(async ({ connect }) => {
+    import(${JSON.stringify(import.meta.resolve('../../src/index.ts'))}).then(async ({ connect }) => {
       const watch = (await connect(workerData)).watch('a');
       setTimeout(() => parentPort.postMessage('idle'), 100).unref();
       await watch.next().catch(({ code }) => process.exitCode = code === 'RAFT_STOPPED' ? 7 : 1);

@@ -14,7 +14,7 @@ import {
   unpackError,
 } from '../../src/base/errors.ts';
 
-const root = new URL('../../../', import.meta.url);
+const root = new URL('../../', import.meta.url);
 
 /** Maps each error code in docs/errors.md to the text of its section. */
 function documentedCodes(markdown: string): Map<string, string> {
@@ -146,7 +146,7 @@ test('isRaftError() recognizes an Error by its code, even if it is not an instan
 });
 
 test('an error from another loaded copy of balsa passes instanceof RaftError', async (t) => {
-  const { href } = new URL('../../src/base/errors.js?copy', import.meta.url);
+  const { href } = new URL('../../src/base/errors.ts?copy', import.meta.url);
   const copy = await import(href);
 
   t.true(new copy.RaftError('RAFT_TIMEOUT', 'late') instanceof RaftError);

@@ -14,7 +14,7 @@ import { planOf } from '../../benchmarks/report/runs.ts';
 import { sections } from '../../benchmarks/report/sections.ts';
 
 const read = (path: string): Promise<string> =>
-  readFile(new URL(`../../../${path}`, import.meta.url), 'utf8');
+  readFile(new URL(`../../${path}`, import.meta.url), 'utf8');
 
 /** Builds a `processes` or `queue` result from the speeds of balsa and Redis per measurement. */
 function runOf(speeds: Record<string, readonly [number, number?]>): Result {

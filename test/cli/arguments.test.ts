@@ -170,7 +170,7 @@ for (const { args, says } of refused) {
 }
 
 test('--version prints only the package version', async (t) => {
-  const manifest = await readFile(new URL('../../../package.json', import.meta.url), 'utf8');
+  const manifest = await readFile(new URL('../../package.json', import.meta.url), 'utf8');
 
   const ended = await balsa(['--version']);
 

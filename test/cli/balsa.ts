@@ -4,6 +4,7 @@
  */
 import { type ChildProcess, execFile } from 'node:child_process';
 import { on } from 'node:events';
+import { existsSync } from 'node:fs';
 import { createInterface, type Interface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { hangMs } from '../support/hang.ts';
@@ -39,14 +40,15 @@ export interface Preload {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-/** Returns the path of the built program that users run. */
+/** Returns the path of the built program that users run, or of its source if there is no lib/. */
 export function pathOf(program: 'main' | 'chistributed'): string {
-  return fileURLToPath(new URL(`../../../lib/src/cli/${program}.js`, import.meta.url));
+  const built = fileURLToPath(new URL(`../../lib/src/cli/${program}.js`, import.meta.url));
+  return existsSync(built) ? built : modulesOf(program);
 }
 
-/** The unbundled build of the same program, whose modules a fixture can patch. */
+/** The source of the same program, whose modules a fixture can patch. */
 function modulesOf(program: 'main' | 'chistributed'): string {
-  return fileURLToPath(new URL(`../../src/cli/${program}.js`, import.meta.url));
+  return fileURLToPath(new URL(`../../src/cli/${program}.ts`, import.meta.url));
 }
 
 export function start(
@@ -57,7 +59,7 @@ export function start(
   const ended = new Promise<Ended>((resolve) => {
     finish = resolve;
   });
-  const fixture = new URL(`fixtures/${preload}.js`, import.meta.url);
+  const fixture = new URL(`fixtures/${preload}.ts`, import.meta.url);
   const file =
     preload === undefined ? [pathOf(program)] : ['--import', fixture.href, modulesOf(program)];
   // A process that hangs is killed, so that its test fails on the exit code.

@@ -5,7 +5,7 @@
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { builtFile } from '../../src/built-file.ts';
+import { moduleFile } from '../../src/built-file.ts';
 import { emptyProject, filesIn, link, manifest, root, run } from '../package/project.ts';
 import { soak, test } from '../support/soak.ts';
 
@@ -24,7 +24,7 @@ function bytecodeIn(folder: string): string[] {
 
 test('the built package contains no bytecode, and balsa compile writes a bytecode file that V8 accepts', async (t) => {
   const cwd = copyOfPackage(t);
-  const nodeScript = JSON.stringify(builtFile('src/replica/node/node-script.js'));
+  const nodeScript = JSON.stringify(moduleFile('src/replica/node/node-script'));
   const program = `const { openScript } = await import(${nodeScript});
     const { createCluster } = await import('balsa');
     const cluster = await createCluster({ size: 1 });

@@ -90,7 +90,7 @@ test('the legend explains configuration entries only in transcripts that contain
 });
 
 function stepThrough(input: string): string {
-  const main = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
+  const main = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
   const terminal = 'data:text/javascript,process.stdin.isTTY=process.stdout.isTTY=true';
   const words = ['--import', terminal, main, 'explain', 'figure-8'];
   return execFileSync(process.execPath, words, { input, encoding: 'utf8', timeout: 60_000 });

@@ -9,7 +9,7 @@ import type { ExecutionContext } from 'ava';
 import type { OpenOptions } from '../../src/index.ts';
 import type { User } from './balsa.ts';
 
-const file = fileURLToPath(new URL('./fixtures/opens-store.js', import.meta.url));
+const file = fileURLToPath(new URL('./fixtures/opens-store.ts', import.meta.url));
 const isRoot = process.geteuid?.() === 0;
 
 /** Two users of one group. */

@@ -13,8 +13,8 @@ import { connect, createCluster } from '../../src/index.ts';
 import { soak, test } from '../support/soak.ts';
 
 const quick = { size: 1 };
-const fixture = new URL('fixtures/finds-cluster.js', import.meta.url);
-const root = fileURLToPath(new URL('../../../', import.meta.url));
+const fixture = new URL('fixtures/finds-cluster.ts', import.meta.url);
+const root = fileURLToPath(new URL('../../', import.meta.url));
 
 soak(
   'connect() finds the cluster from Piscina workers and from nested worker threads',
@@ -137,7 +137,7 @@ soak('ES modules and CommonJS share the client, and the process exits on its own
 soak('another version of balsa in the process does not find the cluster', async (t) => {
   await using _ = await createCluster(quick);
   // The tests run another build than users do.
-  const other = await import(new URL('../../../lib/src/index.js', import.meta.url).href);
+  const other = await import(new URL('../../lib/src/index.js', import.meta.url).href);
 
   await t.throwsAsync(other.connect({ timeoutMs: 100 }), { code: 'RAFT_TIMEOUT' });
 });

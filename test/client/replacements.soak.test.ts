@@ -37,7 +37,7 @@ async function replaceUnderWork(
   const port = await cluster.port();
   await using client = await connect(port);
   const word = new Int32Array(new SharedArrayBuffer(4));
-  const fixture = new URL('fixtures/blocked-thread.js', import.meta.url);
+  const fixture = new URL('fixtures/blocked-thread.ts', import.meta.url);
   const thread = new Worker(fixture, { workerData: { port, word } });
   t.teardown(() => thread.terminate());
   await once(thread, 'message');
@@ -117,7 +117,7 @@ soak(
   async (t) => {
     await using cluster = await createCluster({ ...usual, size: 1 });
     const own = await cluster.lock('own');
-    const fixture = new URL('../cluster/fixtures/holding-thread.js', import.meta.url);
+    const fixture = new URL('../cluster/fixtures/holding-thread.ts', import.meta.url);
     const workerData = { port: await cluster.port(), ttlMs: 600_000 };
     const thread = new Worker(fixture, { workerData });
     await once(thread, 'message');
@@ -175,7 +175,7 @@ soak(
   async (t) => {
     await using cluster = await createCluster({ ...usual, threads: 2 });
     const words = new Int32Array(new SharedArrayBuffer(8));
-    const fixture = new URL('../cluster/fixtures/peeking-thread.js', import.meta.url);
+    const fixture = new URL('../cluster/fixtures/peeking-thread.ts', import.meta.url);
     const thread = new Worker(fixture, { workerData: { port: await cluster.port(), words } });
     t.teardown(() => thread.terminate());
     await once(thread, 'message');

@@ -12,7 +12,7 @@ import { until } from '../support/until.ts';
 let modules = 0;
 
 function optionsOf(others: object = {}) {
-  const url = `./fixtures/sum-machine.js?version=1&module=${++modules}`;
+  const url = `./fixtures/sum-machine.ts?version=1&module=${++modules}`;
   return {
     stateMachine: new URL(url, import.meta.url),
     threads: 0,

@@ -61,7 +61,7 @@ soak(
   'a client thread that was killed with calls in flight does not prevent quiescence',
   async (t) => {
     await using cluster = await createCluster(quick);
-    const worker = new Worker(new URL('fixtures/dies-with-client.js', import.meta.url), {
+    const worker = new Worker(new URL('fixtures/dies-with-client.ts', import.meta.url), {
       workerData: await cluster.port(),
     });
     t.deepEqual(await once(worker, 'message'), ['written']);

@@ -10,7 +10,7 @@ import { inspect, promisify } from 'node:util';
 import test from 'ava';
 import { type ClusterEvent, createCluster } from '../../src/index.ts';
 
-const root = fileURLToPath(new URL('../../../', import.meta.url));
+const root = fileURLToPath(new URL('../../', import.meta.url));
 
 test.serial(
   'prometheus() returns valid Prometheus text format, with escaped label values',

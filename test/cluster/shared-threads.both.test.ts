@@ -73,7 +73,7 @@ for (const threads of [0, 1]) {
   );
 
   soak(`${where}, a custom state machine applies commands`, async (t) => {
-    const stateMachine = new URL('./fixtures/ledger-machine.js', import.meta.url);
+    const stateMachine = new URL('./fixtures/ledger-machine.ts', import.meta.url);
     await using cluster = await createCluster({ ...quick, threads, stateMachine });
 
     t.like(await cluster.submit({ kind: 'add', by: 2 }), { result: { total: 2 } });
@@ -269,7 +269,7 @@ test.serial('a configuration with more threads than nodes is rejected', async (t
 soak(
   'a thread shared by several nodes never blocks in Atomics.wait, while a dedicated thread does',
   async (t) => {
-    const stateMachine = new URL('./fixtures/wait-machine.js', import.meta.url);
+    const stateMachine = new URL('./fixtures/wait-machine.ts', import.meta.url);
     const waitsWith = async (threads: number): Promise<unknown> => {
       await using cluster = await createCluster({ threads, stateMachine, dataDir: directoryOf(t) });
       await cluster.set('k', 1);
@@ -292,7 +292,7 @@ test.serial(
     // The id is free a moment after the removal, and a new client takes the id that was freed last.
     while (!ids.includes(1)) {
       const workerData = { port: await cluster.port() };
-      const thread = new Worker(new URL('fixtures/pinging-thread.js', import.meta.url), {
+      const thread = new Worker(new URL('fixtures/pinging-thread.ts', import.meta.url), {
         workerData,
       });
       t.teardown(() => thread.terminate());

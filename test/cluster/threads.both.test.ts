@@ -19,7 +19,7 @@ const run = promisify(execFile);
 soak('clients in the threads of a Piscina pool talk to the nodes directly', async (t) => {
   await using cluster = await createCluster(quick);
   const pool = new Piscina({
-    ...poolOptions(fixture('client-thread.js')),
+    ...poolOptions(fixture('client-thread.ts')),
     minThreads: 2,
     maxThreads: 2,
   });
@@ -41,7 +41,7 @@ soak(
   async (t) => {
     await using cluster = await createCluster(quick);
     const pool = new Piscina({
-      ...poolOptions(fixture('request-thread.js')),
+      ...poolOptions(fixture('request-thread.ts')),
       minThreads: 2,
       maxThreads: 2,
     });
@@ -68,7 +68,7 @@ soak("killing a client's thread during its writes leaves the cluster healthy", a
   await cluster.waitForLeader();
   for (let round = 0; round < 3; round += 1) {
     const port = await cluster.port();
-    const worker = new Worker(fixture('dies-with-client.js'), {
+    const worker = new Worker(fixture('dies-with-client.ts'), {
       workerData: port,
     });
     t.deepEqual(await once(worker, 'message'), ['written']);
@@ -133,7 +133,7 @@ soak(
 
 test.serial('a process exits on its own after it closes its cluster @slow', async (t) => {
   const { stdout } = await run(process.execPath, [
-    fileURLToPath(fixture('embedding.js')),
+    fileURLToPath(fixture('embedding.ts')),
     'closes',
   ]);
 
@@ -144,7 +144,7 @@ soak(
   'a process with an open cluster stays alive until its unawaited calls have finished',
   async (t) => {
     const { stdout } = await run(process.execPath, [
-      fileURLToPath(fixture('embedding.js')),
+      fileURLToPath(fixture('embedding.ts')),
       'works-on',
     ]);
 
@@ -154,7 +154,7 @@ soak(
 
 soak('a process that throws while its cluster is open exits, along with its threads', async (t) => {
   const failed = await t.throwsAsync(
-    run(process.execPath, [fileURLToPath(fixture('embedding.js')), 'throws']),
+    run(process.execPath, [fileURLToPath(fixture('embedding.ts')), 'throws']),
   );
 
   t.regex(failed?.message ?? '', /the program failed/);

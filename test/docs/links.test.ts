@@ -9,7 +9,7 @@ import { manifest } from '../package/project.ts';
 import { readSources } from '../tidy/source.ts';
 import { type Page, pages } from './markdown.ts';
 
-const root = new URL('../../../', import.meta.url);
+const root = new URL('../../', import.meta.url);
 const sources = readSources(root, /\.(?:ts|js|cjs|mjs|md|html|css|chi|txt|json)$/);
 
 function proseOf({ text }: Page): string {
@@ -63,7 +63,7 @@ function missingPagesOf({ path, text }: Page): string[] {
 function missingSourcesOf(page: Page): string[] {
   const paths = /`((?:[a-z][a-z\d.-]*\/)*[a-z][a-z\d.-]*\.ts|(?:[a-z][a-z\d-]*\/)+)`/g;
   return Array.from(proseOf(page).matchAll(paths), ([, named = '']) => named)
-    .filter((named) => !/^(?:dist|lib|node_modules)\//.test(named))
+    .filter((named) => !/^(?:\.cache|lib|node_modules)\//.test(named))
     .filter((named) => !Object.values<string>(reservedPrefixes).includes(named))
     .filter((named) => !sources.some(({ path }) => `/${path}`.includes(`/${named}`)))
     .map((named) => `${page.path}: ${named}`);

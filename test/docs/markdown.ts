@@ -16,7 +16,7 @@ export interface Example {
   readonly file: string | undefined;
 }
 
-export const pages: readonly Page[] = readSources(new URL('../../../', import.meta.url), /\.md$/);
+export const pages: readonly Page[] = readSources(new URL('../../', import.meta.url), /\.md$/);
 
 export function examplesOf({ text: page }: Page): Example[] {
   const blocks = page.matchAll(/^```([jt]s)\n(.*?)^```$/gms);

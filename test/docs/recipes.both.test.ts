@@ -17,7 +17,7 @@ import { hangMs } from '../support/hang.ts';
 import { soak, test } from '../support/soak.ts';
 import { exampleFiles } from './markdown.ts';
 
-const root = fileURLToPath(new URL('../../../', import.meta.url));
+const root = fileURLToPath(new URL('../../', import.meta.url));
 
 /** The files must not find an etcd, or the test runner that runs this test. */
 const env = { PORT: '0', TMPDIR: process.env['TMPDIR'] };

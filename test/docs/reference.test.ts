@@ -25,7 +25,7 @@ const { makeReference } = await import('../../build/reference/reference.ts');
 const { createProgram } = await import('../../src/cli/command-line.ts');
 const { createOutput } = await import('../../src/cli/terminal/terminal.ts');
 
-const root = fileURLToPath(new URL('../../../', import.meta.url));
+const root = fileURLToPath(new URL('../../', import.meta.url));
 const reference = lazy(() => makeReference(root));
 
 test('the reference is up to date; if not, run `npm run reference` @slow', async (t) => {

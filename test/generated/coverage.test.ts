@@ -11,7 +11,7 @@ import { machineCalls } from './machine/calls.ts';
 import { openCalls, queueCalls } from './queue/calls.ts';
 import { atomicSteps, storeCalls, transactionSteps } from './store/calls.ts';
 
-const urlOf = (path: string) => new URL(`../../../${path}`, import.meta.url);
+const urlOf = (path: string) => new URL(`../../${path}`, import.meta.url);
 const read = (path: string) => readFileSync(urlOf(path), 'utf8');
 const surface = read('test/releases/surface.txt').split('\n');
 

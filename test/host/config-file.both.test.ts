@@ -58,7 +58,7 @@ soak("the nodes' threads keep the permissions and other options of the file", as
 
 soak("the nodes' threads stay in the permission model if the file cannot be read", async (t) => {
   const cwd = emptyProject(t, files);
-  const checkout = fileURLToPath(new URL('../../../', import.meta.url));
+  const checkout = fileURLToPath(new URL('../../', import.meta.url));
   const readable = [checkout, ...['sandboxed.js', 'package.json'].map((name) => join(cwd, name))];
   const permission = { 'allow-fs-read': readable, 'allow-fs-write': cwd, 'allow-worker': true };
   writeFileSync(join(cwd, 'node.config.json'), JSON.stringify({ permission }));

@@ -16,7 +16,7 @@ import { type Launch, runProgram } from './program.ts';
 
 const machineOf = (response: string): string => `export const createStateMachine = () => ({
   apply: () => ${response}, query: () => 0, snapshot: () => new Uint8Array(1), restore() {} });`;
-const index = JSON.stringify(new URL('../../src/index.js', import.meta.url));
+const index = JSON.stringify(new URL('../../src/index.ts', import.meta.url));
 
 const files = {
   'count.cjs': "require('node:fs').appendFileSync(__dirname + '/runs', '.');",

@@ -17,7 +17,7 @@ export interface Launch {
 }
 
 export function fixture(name: string): string {
-  return fileURLToPath(new URL(`fixtures/${name}.js`, import.meta.url));
+  return fileURLToPath(new URL(`fixtures/${name}.ts`, import.meta.url));
 }
 
 /** Resolves to the program's output. Rejects unless it exits on its own with code 0. */

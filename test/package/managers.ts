@@ -2,7 +2,7 @@
  * Installs balsa as the manual describes with each supported package manager, from an archive and
  * from git, and runs a program that uses it. It also runs the README's commands with npm 12.
  *
- *     node dist/test/package/managers.js [WORDS...]
+ *     node test/package/managers.ts [WORDS...]
  *
  * With WORDS, it runs only the checks whose name contains one of them. test/projects/managers has
  * the versions of the package managers.

@@ -75,15 +75,15 @@ test('an HTML page that users save includes the licenses of the code that it emb
 
   t.true(webPage('dashboard', content).includes(licenceOf('uplot')));
   for (const name of ['dashboard', 'history']) t.true(webPage(name, content).includes(own), name);
-  t.true(read('dist/web/report/page.css').includes(own));
+  t.true(read('.cache/bundles/web/report/page.css').includes(own));
   for (const file of ['page.js', 'page.css']) {
-    t.true(read('dist/web/dashboard', file).includes(licenceOf('uplot')), file);
+    t.true(read('.cache/bundles/web/dashboard', file).includes(licenceOf('uplot')), file);
   }
 });
 
 test('the build finds nested packages, and ignores packages whose code is not in the bundle', (t) => {
   const inputs = {
-    'dist/src/index.js': { bytesInOutput: 1 },
+    'src/index.ts': { bytesInOutput: 1 },
     'node_modules/a/x.js': { bytesInOutput: 1 },
     'node_modules/a/lib/y.js': { bytesInOutput: 1 },
     'node_modules/a/node_modules/@b/c/z.js': { bytesInOutput: 1 },

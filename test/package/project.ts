@@ -19,7 +19,7 @@ import { promisify } from 'node:util';
 import { directoryOf, type Lifetime } from '../support/directory.ts';
 import { cached } from './cache.ts';
 
-export const root: string = fileURLToPath(new URL('../../../', import.meta.url));
+export const root: string = fileURLToPath(new URL('../../', import.meta.url));
 
 export const manifest: {
   readonly version: string;
@@ -44,8 +44,10 @@ export async function run(cwd: string, program: string, ...words: string[]): Pro
   const isNpm = program === 'npm' || program === 'sh';
   const certificates = isNpm ? process.env['BALSA_NPM_CERTS'] : '';
   // npm scripts export their settings, including the checkout's path, as environment variables.
+  // The compile cache would keep the modules of every temporary project.
   const inherited = Object.entries(process.env).filter(
-    ([name]) => !/^npm_(?:config_local_prefix|package_|lifecycle_)/.test(name),
+    ([name]) =>
+      !/^(?:npm_(?:config_local_prefix|package_|lifecycle_)|NODE_COMPILE_CACHE)/.test(name),
   );
   // Jest and tsx leave caches in the temporary directory, so use one that is deleted with the
   // project.
@@ -102,7 +104,7 @@ function packageStamp(): string {
 /** Unpacks the archive of `npm pack`, which all tests share. It is removed with lib/. */
 async function addBalsa(cwd: string): Promise<string> {
   const words = ['pack', '--ignore-scripts', '--no-update-notifier', '--pack-destination'];
-  const packed = await cached(join(root, 'dist/test/archives', packageStamp()), (draft) =>
+  const packed = await cached(join(root, '.cache/archives', packageStamp()), (draft) =>
     run(root, 'npm', ...words, draft),
   );
   const folder = join(cwd, 'node_modules/balsa');

@@ -32,7 +32,7 @@ for (const load of loads) {
       }`);
 
     t.is(printed, 'true true\ntrue true\n');
-    const script = readFileSync(join(root, 'dist/web/dashboard/page.js'), 'utf8');
+    const script = readFileSync(join(root, '.cache/bundles/web/dashboard/page.js'), 'utf8');
     t.true(readFileSync(page, 'utf8').includes(script.slice(0, 200)));
   });
 

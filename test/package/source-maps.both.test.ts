@@ -73,7 +73,7 @@ test('each ES module and worker bundle refers to a source map whose sources exis
     t.deepEqual(named, [`${script.split('/').at(-1)}.map`]);
     const { sources } = JSON.parse(readFileSync(join(lib, `${script}.map`), 'utf8'));
     for (const source of sources as string[]) {
-      t.true(existsSync(join(lib, script, '..', source)) && !source.includes('/dist/src'), source);
+      t.true(existsSync(join(lib, script, '..', source)) && !source.includes('/.cache/'), source);
     }
   }
 });

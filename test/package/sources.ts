@@ -11,7 +11,7 @@ export function sourcesOf(script: string): string[] {
   const read = (...path: string[]): string => readFileSync(join(root, ...path), 'utf8');
   const named = (path: string): string[] =>
     (read(path).match(/(?<=^\/\/ )\S+\.[cm]?js$/gm) ?? []).flatMap((source) =>
-      source.startsWith('dist/chunks/') ? named(source) : source,
+      source.startsWith('.cache/chunks/') ? named(source) : source,
     );
   if (!existsSync(join(root, 'lib', `${script}.map`))) return named(`lib/${script}`);
   return JSON.parse(read('lib', `${script}.map`)).sources;

@@ -22,7 +22,7 @@ function isMisleading(path: string, text: string): boolean {
 }
 
 test('no page, help text or message installs balsa from npm, or uses npx where balsa may not be installed', (t) => {
-  const files = readSources(new URL('../../../', import.meta.url), /\.(?:md|ts|js|html|json|chi)$/);
+  const files = readSources(new URL('../../', import.meta.url), /\.(?:md|ts|js|html|json|chi)$/);
 
   const misleading = files.filter(
     ({ path, text }) => !path.startsWith('test/') && isMisleading(path, text),
@@ -46,7 +46,7 @@ test('the check recognizes the common commands that install or run a package', (
 });
 
 test("the docs refer to this version's archive, and package.json contains no URL", (t) => {
-  const pages = readSources(new URL('../../../', import.meta.url), /\.md$/);
+  const pages = readSources(new URL('../../', import.meta.url), /\.md$/);
 
   const archives = pages.flatMap(({ text }) => text.match(/\/balsa-[\d.]+tgz/g) ?? []);
 

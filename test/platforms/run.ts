@@ -1,7 +1,7 @@
 /**
  * Runs the smoke test (fixtures/tour.ts) on one platform, against the packed package:
  *
- *     node dist/test/platforms/run.js node|bun|deno|wine|arm64 [STEP...]
+ *     node test/platforms/run.ts node|bun|deno|wine|arm64 [STEP...]
  *
  * `node` uses the Node.js that runs this file. `wine` needs the Debian packages wine and wine64.
  * `arm64` needs qemu-user, libstdc++6-arm64-cross and libatomic1-arm64-cross. It cleans up even
@@ -42,7 +42,7 @@ writeFileSync(join(cwd, 'plan.json'), JSON.stringify(plan));
 // Under Wine, Node.js cannot write into a pipe of Unix.
 const log = join(folder, 'log');
 const output = openSync(log, 'a');
-const tour = spawn(command[0], [...command.slice(1), 'tour.js', ...steps], {
+const tour = spawn(command[0], [...command.slice(1), 'tour.ts', ...steps], {
   cwd,
   env: { ...process.env, TMPDIR: folder, NODE_EXTRA_CA_CERTS: '', NO_COLOR: '1', ...env },
   stdio: ['ignore', output, output],

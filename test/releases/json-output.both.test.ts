@@ -8,7 +8,7 @@ import { isInstalled } from '../etcd/installed.ts';
 import { needing } from '../support/slow.ts';
 import { soak, test } from '../support/soak.ts';
 
-const list = new URL('../../../test/releases/json-fields.txt', import.meta.url);
+const list = new URL('../../test/releases/json-fields.txt', import.meta.url);
 const hasEtcd = isInstalled('etcd') && isInstalled('h2load');
 
 function fieldsOf(value: unknown, path: string): string[] {

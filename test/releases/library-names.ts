@@ -36,7 +36,7 @@ export async function libraryNames(root: string, listed: readonly string[]): Pro
     const [{ program, checker }] = snapshot.getProjects() as [Project];
     const roots: (readonly [path: string, type: Type])[] = [];
     for (const [entry, file] of Object.entries(entryFiles)) {
-      const values = await import(pathToFileURL(join(root, 'dist', `${file}.js`)).href);
+      const values = await import(pathToFileURL(join(root, `${file}.ts`)).href);
       const source = program.getSourceFile(join(root, `${file}.ts`));
       const module = source && checker.getSymbolAtLocation(source);
       for (const exported of module ? checker.getExportsOfModule(module) : []) {

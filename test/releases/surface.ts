@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { libraryNames } from './library-names.ts';
 import { programNames } from './program-names.ts';
 
-const root = fileURLToPath(new URL('../../..', import.meta.url));
+const root = fileURLToPath(new URL('../..', import.meta.url));
 
 export const listFile: string = join(root, 'test/releases/surface.txt');
 

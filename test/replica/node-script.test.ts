@@ -7,12 +7,12 @@ import { chmodSync, chownSync, readdirSync, readFileSync, rmSync, writeFileSync 
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
-import { builtFile } from '../../src/built-file.ts';
+import { moduleFile } from '../../src/built-file.ts';
 import { openScript, writeBytecode } from '../../src/replica/node/node-script.ts';
 import { directoryOf } from '../support/directory.ts';
 
 const run = promisify(execFile);
-const quoted = (path: string): string => JSON.stringify(builtFile(path));
+const quoted = (path: string): string => JSON.stringify(moduleFile(path));
 
 const changes: Record<string, (paths: { script: string; bytecode: string }) => void> = {
   missing: ({ bytecode }) => rmSync(bytecode),
@@ -56,7 +56,7 @@ test('a world-writable bytecode file is used if the script itself is world-writa
  * the script's result.
  */
 async function printedBy(statements: string, script = '', env = {}): Promise<string> {
-  const opening = `import(${quoted('src/replica/node/node-script.js')}).then(({ openScript }) => {
+  const opening = `import(${quoted('src/replica/node/node-script')}).then(({ openScript }) => {
     const script = openScript(${JSON.stringify(script)});
     const result = [script.cachedDataRejected === false, script.runInThisContext()];
     require('node:worker_threads').parentPort.postMessage(result.join());
@@ -64,7 +64,7 @@ async function printedBy(statements: string, script = '', env = {}): Promise<str
   const program = `import { once } from 'node:events';
     import { writeFileSync } from 'node:fs';
     import { Worker } from 'node:worker_threads';
-    import { compileWhile, openScript } from ${quoted('src/replica/node/node-script.js')};
+    import { compileWhile, openScript } from ${quoted('src/replica/node/node-script')};
     const script = ${JSON.stringify(script)};
     const inThread = () =>
       once(new Worker(${JSON.stringify(opening)}, { eval: true, execArgv: [] }), 'message')
@@ -101,7 +101,7 @@ test('a syntax error in the script is thrown in the worker thread, not in the th
 });
 
 test('a cluster shares bytecode among its nodes, unless BALSA_NO_BYTECODE is set @slow', async (t) => {
-  const statements = `const { createCluster } = await import(${quoted('src/index.js')});
+  const statements = `const { createCluster } = await import(${quoted('src/index')});
     const cluster = await createCluster({ size: 1 });
     console.log(String(await cluster.increment('k')), String(openScript().cachedDataRejected));
     await cluster.close();`;
@@ -112,7 +112,7 @@ test('a cluster shares bytecode among its nodes, unless BALSA_NO_BYTECODE is set
 
 test('an in-memory cluster starts without loading zlib or perf_hooks @slow', async (t) => {
   // With `threads: 0`, the list also includes the modules that the nodes load.
-  const statements = `const { createCluster } = await import(${quoted('src/index.js')});
+  const statements = `const { createCluster } = await import(${quoted('src/index')});
     const cluster = await createCluster({ threads: 0 });
     await cluster.set('k', 1);
     console.log(process.moduleLoadList.filter((name) => / (zlib|perf_hooks)$/.test(name)).join());
@@ -124,7 +124,7 @@ test('an in-memory cluster starts without loading zlib or perf_hooks @slow', asy
 test('a valid bytecode file is ignored if BALSA_NO_BYTECODE is set', async (t) => {
   const script = join(directoryOf(t), 'script.js');
   writeFileSync(script, '1 + 2');
-  const program = `const nodeScript = await import(${quoted('src/replica/node/node-script.js')});
+  const program = `const nodeScript = await import(${quoted('src/replica/node/node-script')});
     nodeScript.writeBytecode(process.argv[1]);
     console.log(String(nodeScript.openScript(process.argv[1]).cachedDataRejected));`;
   const rejectedWith = async (BALSA_NO_BYTECODE: string): Promise<string> => {
@@ -137,7 +137,7 @@ test('a valid bytecode file is ignored if BALSA_NO_BYTECODE is set', async (t) =
 
 for (const flag of ['--import=node:os', '--no-opt']) {
   test(`a cluster starts in a program that is run with node -e and ${flag} @slow`, async (t) => {
-    const program = `const { createCluster } = await import(${quoted('src/index.js')});
+    const program = `const { createCluster } = await import(${quoted('src/index')});
       const cluster = await createCluster({ size: 1 });
       console.log(String(await cluster.increment('k')));
       await cluster.close();`;

@@ -53,7 +53,7 @@ function repositoryOf(t) {
   }
   write('.ci/turn', '1\n');
   write('package.json', '{ "type": "module" }');
-  write('dist/test/support/failed-seeds.js', 'export const failedSeeds = {};');
+  write('test/support/failed-seeds.ts', 'export const failedSeeds = {};');
   write('src/etcd/größe.ts', 'export {};\n');
   git('init', '--quiet');
   git('add', '.');
@@ -110,10 +110,10 @@ test.serial(
       }
     }
     t.deepEqual(runs.flatMap(({ soaked }) => soaked).sort(), soakFiles);
-    const others = runs.flatMap(({ called }) => called.match(/--shard \d\/4|run\.js \w+/g) ?? []);
+    const others = runs.flatMap(({ called }) => called.match(/--shard \d\/4|run\.ts \w+/g) ?? []);
     t.deepEqual(others.sort(), [
       ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4'],
-      ...['run.js bun', 'run.js d097711', 'run.js deno', 'run.js node'],
+      ...['run.ts bun', 'run.ts d097711', 'run.ts deno', 'run.ts node'],
     ]);
   },
 );
@@ -174,12 +174,12 @@ test.serial('the release check runs every kind of check once, with fewer seeds',
   t.regex(output, /commit \w{40} has passed the release check\n\d+ passed, 0 failed\n$/);
   t.deepEqual(soaked.sort(), soakFiles);
   t.notRegex(called, /\[full|pinned/);
-  const kinds = /npm cit|test:slow|knip|managers\.js|npm start|--shard \S+|\w+\/run\.js \w+/g;
+  const kinds = /npm cit|test:slow|knip|managers\.ts|npm start|--shard \S+|\w+\/run\.ts \w+/g;
   t.deepEqual(called.match(kinds).sort(), [
     ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4', 'knip'],
-    ...['managers.js', 'npm cit', 'npm start'],
-    ...['arm64', 'bun', 'deno', 'node', 'wine'].map((name) => `platforms/run.js ${name}`),
-    ...['releases/run.js f4595cf', 'test:slow', 'tests/run.js d097711'],
+    ...['managers.ts', 'npm cit', 'npm start'],
+    ...['arm64', 'bun', 'deno', 'node', 'wine'].map((name) => `platforms/run.ts ${name}`),
+    ...['releases/run.ts f4595cf', 'test:slow', 'tests/run.ts d097711'],
   ]);
 });
 
@@ -188,7 +188,7 @@ test.serial(
   async (t) => {
     const { git, write, run } = repositoryOf(t);
 
-    const failing = await run(['--release'], { FAIL: 'run.js wine' });
+    const failing = await run(['--release'], { FAIL: 'run.ts wine' });
     const editing = await run(['--release'], { EDIT: 'knip' });
     const edited = await run(['--release']);
     git('checkout', '--quiet', '.');
@@ -213,7 +213,7 @@ test.serial(
     const resumed = () => run(['--full', '--resume']);
 
     const first = await run(['--full', 'quick', '1']);
-    const second = await run(['--full', '--resume'], { FAIL: 'run.js wine' });
+    const second = await run(['--full', '--resume'], { FAIL: 'run.ts wine' });
     const third = await resumed();
     await run(['--full', 'checks'], { FAIL: 'knip' });
     const fourth = await resumed();
@@ -223,11 +223,11 @@ test.serial(
     t.regex(first.output, /\d+ jobs have not passed yet/);
     t.deepEqual([...first.soaked, ...second.soaked].sort(), soakFiles);
     t.like(second, { status: 1 });
-    t.is(second.called.match(/generated\/releases\/run\.js/g).length, 1);
+    t.is(second.called.match(/generated\/releases\/run\.ts/g).length, 1);
     t.notRegex(second.called, /npm cit/);
-    t.deepEqual(third.called.match(/run\.js \w+|ava|knip/g), ['run.js wine']);
+    t.deepEqual(third.called.match(/run\.ts \w+|ava|knip/g), ['run.ts wine']);
     t.regex(third.output, /every job of the deep run has passed/);
-    t.deepEqual(fourth.called.match(/run\.js \w+|ava|knip/g), ['knip']);
+    t.deepEqual(fourth.called.match(/run\.ts \w+|ava|knip/g), ['knip']);
     t.deepEqual(fifth.soaked.sort(), soakFiles);
   },
 );

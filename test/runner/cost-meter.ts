@@ -4,7 +4,7 @@
  */
 import { appendFileSync, readFileSync } from 'node:fs';
 
-const tests = new URL('../../../test/', import.meta.url);
+const tests = new URL('../../test/', import.meta.url);
 
 /** Returns this process's CPU time, which on Linux includes children that have exited. */
 function cpuSeconds(): number {

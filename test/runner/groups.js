@@ -144,11 +144,11 @@ export function groupsOf(paths, command) {
 export function writeGroups(command) {
   const groups = groupsOf(testPaths(), command);
   // Another command may run at the same time, with other files in the same groups.
-  const folder = `dist/groups/${hash('sha1', JSON.stringify(command)).slice(0, 12)}`;
+  const folder = `.cache/groups/${hash('sha1', JSON.stringify(command)).slice(0, 12)}`;
   return Array.from(groups, ([name, files]) => {
-    const path = `${folder}/${name}.cjs`;
-    const runner = JSON.stringify(`${root}dist/test/runner/shared-process.js`);
-    const text = `module.exports = require(${runner}).load(${JSON.stringify(files)});\n`;
+    const path = `${folder}/${name}.js`;
+    const runner = JSON.stringify(new URL('shared-process.ts', import.meta.url));
+    const text = `import { load } from ${runner};\nawait load(${JSON.stringify(files)});\n`;
     mkdirSync(dirname(root + path), { recursive: true });
     writeFileSync(root + path, text);
     return path;

@@ -57,7 +57,7 @@ const commands = {
   async files(jobs) {
     const files = jobs.flatMap((job) => rotating.get(job) ?? []);
     if (jobs.includes('seeds')) {
-      const { failedSeeds } = await import(new URL('dist/test/support/failed-seeds.js', root).href);
+      const { failedSeeds } = await import(new URL('test/support/failed-seeds.ts', root).href);
       files.push(...filesOfSeedsJob(textsOf(filesOf(paths, { mode: '1' })), failedSeeds));
     }
     console.log(files.join(','));

@@ -3,18 +3,17 @@ import { createRequire } from 'node:module';
 import { setImmediate } from 'node:timers';
 import test from 'ava';
 import { CostMeter } from './cost-meter.ts';
-import './property-seed.ts';
 
 const require = createRequire(import.meta.url);
 
 /** Declares the tests of a group. */
 export function load(files: readonly string[]): unknown {
   const meter = new CostMeter(files);
-  const compiled = files.map((file) => `../${file.replace(/ts$/, 'js')}`);
-  if (compiled.length === 1) return import(compiled[0] ?? '');
+  const paths = files.map((file) => `../${file}`);
+  if (paths.length === 1) return import(paths[0] ?? '');
   // AVA accepts tests only in the same tick as the first one. `require` throws if a file uses
   // top-level await.
-  for (const file of compiled) require(file);
+  for (const path of paths) require(path);
   takeTurns(meter);
   return undefined;
 }

@@ -56,7 +56,7 @@ export const testedBy = [
   ['src/base/time/', ['host/', 'lab/test/']],
   ['benchmarks/', ['cli/bench/']],
   ['build', ['package', 'platforms/', 'runner/']],
-  ['build/compile', ['']],
+  ...['bundle', 'for-source', 'threads'].map((name) => [`build/${name}`, ['']]),
   [
     'examples/',
     ['docs/docs.', 'package', 'cli/chi/', 'lab/chistributed/', 'lab/test/', 'sharing/'],
@@ -73,10 +73,7 @@ export const testedBy = [
   ],
   ['.ci/', ['runner/']],
   // The runner loads every test, though none imports it.
-  ...['compiled', 'groups', 'property', 'rebuild', 'shared'].map((name) => [
-    `test/runner/${name}`,
-    [''],
-  ]),
+  ...['groups', 'property', 'shared'].map((name) => [`test/runner/${name}`, ['']]),
   ...['ARCHITECTURE.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md'].map((path) => [
     path,
     ['docs/docs.'],
@@ -152,7 +149,7 @@ export function touchedTests(changed, texts) {
   const uses = [...texts].flatMap(([test, text]) =>
     Array.from(text.matchAll(/['`]((?:\.\.?|fixtures)\/[^'`?$\n]*)/g), ([, relative]) => ({
       user: `test/${test}`,
-      used: posix.join('test', test, '..', relative).replace(/\.js$/, '.ts'),
+      used: posix.join('test', test, '..', relative),
     })),
   );
   const reached = new Set(changed);

@@ -18,11 +18,11 @@ const { testedBy, touchedTests } = require('./touched.js');
 
 const texts = new Map([
   ['cli/bench/a.soak.test.ts', ''],
-  ['cli/chi/a.soak.test.ts', "new URL('../../etcd/fixtures/program.js', import.meta.url)"],
-  ['etcd/a.soak.test.ts', "import { suite } from '../api/suite.js';"],
+  ['cli/chi/a.soak.test.ts', "new URL('../../etcd/fixtures/program.ts', import.meta.url)"],
+  ['etcd/a.soak.test.ts', "import { suite } from '../api/suite.ts';"],
   ['etcd/fixtures/program.ts', ''],
-  ['lab/text/a.both.test.ts', "import { a } from '../../../src/etcd/limits.js';"],
-  ['api/suite.ts', "import { until } from '../support/until.js';"],
+  ['lab/text/a.both.test.ts', "import { a } from '../../../src/etcd/limits.ts';"],
+  ['api/suite.ts', "import { until } from '../support/until.ts';"],
   ['support/until.ts', "new URL('./fixtures/' + name, import.meta.url)"],
 ]);
 const touched = (...changed) =>

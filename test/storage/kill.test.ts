@@ -160,7 +160,7 @@ test('a worker that is killed while it appends leaves an intact log and its newe
   const buffers = createMemory({ logBytesMax: 65_536, entryBytesMax: 1_024, entriesMax: 64 });
   const progress = new SharedArrayBuffer(4);
   for (let round = 0; round < 8; round++) {
-    const worker = new Worker(new URL('./fixtures/append-forever.js', import.meta.url), {
+    const worker = new Worker(new URL('./fixtures/append-forever.ts', import.meta.url), {
       workerData: { buffers, progress },
     });
     await once(worker, 'message');

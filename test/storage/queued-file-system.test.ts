@@ -221,7 +221,7 @@ const onLinux = needing(process.platform === 'linux');
 onLinux('a thread that exits during read-ahead leaves no file open', async (t) => {
   const directory = fs.realpathSync(directoryOf(t));
   fs.writeFileSync(`${directory}/file`, 'x');
-  const url = import.meta.resolve('../../src/storage/file-system/queued-file-system.js');
+  const url = import.meta.resolve('../../src/storage/file-system/queued-file-system.ts');
   const source = `import(${JSON.stringify(url)}).then(({ readAhead }) => {
     const fs = require('node:fs');
     fs.promises.readdir = fs.readdirSync;

@@ -16,7 +16,7 @@ import { trials } from '../support/seeds.ts';
 import { makeEntry } from './model.ts';
 
 const kills = trials(3, 200);
-const writer = fileURLToPath(new URL('./fixtures/write-until-killed.js', import.meta.url));
+const writer = fileURLToPath(new URL('./fixtures/write-until-killed.ts', import.meta.url));
 
 interface Word {
   readonly term: number;

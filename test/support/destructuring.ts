@@ -4,10 +4,7 @@ import type { ExecutionContext } from 'ava';
 
 /** The members of a public type, such as `balsa/actor ActorContext`, from the list of public names. */
 export function membersOf(...types: string[]): string[] {
-  const surface = readFileSync(
-    new URL('../../../test/releases/surface.txt', import.meta.url),
-    'utf8',
-  );
+  const surface = readFileSync(new URL('../../test/releases/surface.txt', import.meta.url), 'utf8');
   return types.flatMap((type) => {
     const names = surface.match(new RegExp(`(?<=^member ${type}\\.)\\w+`, 'gm'));
     if (names === null) throw new Error(`${type} is not a public type`);

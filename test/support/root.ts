@@ -1,2 +1,2 @@
 /** The folder of the checkout. */
-export const root: URL = new URL('../../../', import.meta.url);
+export const root: URL = new URL('../../', import.meta.url);

@@ -19,7 +19,7 @@ let checksum: number | undefined;
 export function rotation(): number {
   const given = process.env['BALSA_ROTATION'];
   if (given === undefined) {
-    checksum ??= checksumOf(new URL('../../../src/', import.meta.url));
+    checksum ??= checksumOf(new URL('../../src/', import.meta.url));
     return checksum;
   }
   if (/^\d+$/.test(given) && Number(given) < 2 ** 32) return Number(given);

@@ -76,7 +76,7 @@ export function trials(quick: number, full: number): number {
 export function* faultSteps(): Generator<number, never> {
   yield 1;
   const stride = depth === 'rotating' ? 5 : 1;
-  const { round } = createRequire(import.meta.url)('../../../test/runner/parts.js').readTurn();
+  const { round } = createRequire(import.meta.url)('../../test/runner/parts.js').readTurn();
   for (let step = 2 + (round % stride); ; step += stride) yield step;
 }
 

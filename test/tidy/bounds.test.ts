@@ -20,7 +20,7 @@ import { smallCacheLimits, smallQueueLimits } from '../support/small-limits.ts';
 import { database, fixed, promised } from './bounds.ts';
 import { readSources } from './source.ts';
 
-const root = new URL('../../../', import.meta.url);
+const root = new URL('../../', import.meta.url);
 const lines = ['limits.md', 'etcd/differences.md', 'edge-cases/etcd.md'].flatMap((name) =>
   readFileSync(new URL(`docs/${name}`, root), 'utf8').split('\n'),
 );

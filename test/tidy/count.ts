@@ -10,7 +10,7 @@ const parts = [
   { name: 'beside them', paths: /^(?:benchmarks|web|workers)\// },
 ];
 
-const files = readSources(new URL('../../../', import.meta.url), /\.(?:ts|css|html)$/)
+const files = readSources(new URL('../../', import.meta.url), /\.(?:ts|css|html)$/)
   .map(({ path, code }) => ({
     part: parts.find(({ paths }) => paths.test(path))?.name,
     // `src/raft/log.ts` is in `src/raft`, `src/lab/sim/world.ts` in `src/lab/sim`.

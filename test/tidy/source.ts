@@ -24,7 +24,7 @@ export interface Import {
 }
 
 /** Folders that contain generated or third-party files. */
-const skipped: ReadonlySet<string> = new Set(['.git', 'node_modules', 'dist', 'lib', 'coverage']);
+const skipped: ReadonlySet<string> = new Set(['.git', 'node_modules', '.cache', 'lib', 'coverage']);
 
 /** Blanking takes longer than reading and most callers want only the text, so it is lazy. */
 export function parseSource(path: string, text: string): SourceFile {

@@ -75,7 +75,7 @@ const replicaLoop = [
 const isSynchronous = (path: string): boolean =>
   path.startsWith('src/raft/') || replicaLoop.includes(path);
 
-const root = new URL('../../../', import.meta.url);
+const root = new URL('../../', import.meta.url);
 const isCode = (path: string): boolean =>
   /^(?:src|workers|web|test|benchmarks|examples|build)\/.*\.ts$/.test(path);
 const isProduct = (path: string): boolean =>
@@ -159,7 +159,7 @@ test("the scan finds the project's files, skips build output, and applies each r
       path,
     );
   }
-  t.false(files.some(({ path }) => /(?:^|\/)(?:node_modules|dist)\//.test(path)));
+  t.false(files.some(({ path }) => /(?:^|\/)(?:node_modules|\.cache)\//.test(path)));
   for (const { title, where } of held) {
     t.true(
       files.some(({ path }) => where(path)),

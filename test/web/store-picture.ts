@@ -23,16 +23,16 @@ export async function takeStorePicture(browser: Browser, path: string): Promise<
     child.kill(signal) && once(child, 'exit');
   try {
     // With only one other process, it is certain which one becomes the next host.
-    await start('fixtures/shop.js', 'data');
+    await start('fixtures/shop.ts', 'data');
     for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
-      await start('fixtures/shop.js', 'data');
+      await start('fixtures/shop.ts', 'data');
       await kill(children.shift() as ChildProcess, signal);
-      await start('../../src/cli/main.js', ...'keys --limit 1 --data-dir data'.split(' '));
+      await start('../../src/cli/main.ts', ...'keys --limit 1 --data-dir data'.split(' '));
       await once(children.pop() as ChildProcess, 'exit');
     }
-    for (let count = 0; count < 2; count += 1) await start('fixtures/shop.js', 'data');
+    for (let count = 0; count < 2; count += 1) await start('fixtures/shop.ts', 'data');
     const words = 'dashboard --data-dir data --write'.split(' ');
-    const [url = ''] = /http:\S+/.exec(await start('../../src/cli/main.js', ...words)) ?? [];
+    const [url = ''] = /http:\S+/.exec(await start('../../src/cli/main.ts', ...words)) ?? [];
     const page = await browser.newPage({ viewport: { width: 1366, height: 1_000 } });
     await page.goto(url);
     await page.getByText(/per second, median/).waitFor();

@@ -14,10 +14,9 @@ import { declarationOf, isOwn } from './declaration.ts';
 import type { Declaration, Entry, Library, TypeName } from './model.ts';
 import { docOfFile, typeParametersOf } from './syntax.ts';
 
-// The list is JavaScript, which the compiler does not copy to dist/.
 const listed: readonly { readonly specifier: string; readonly module: string }[] = createRequire(
   import.meta.url,
-)('../../../../build/entries.js').entries;
+)('../../../build/entries.js').entries;
 
 /** The source of each entry of the package, by the name that programs import. */
 export const entryFiles: Readonly<Record<string, string>> = Object.fromEntries(
@@ -38,7 +37,7 @@ export async function readLibrary(root: string): Promise<Library> {
     const entries = new Map<string, Entry>();
     for (const [name, file] of Object.entries(entryFiles)) {
       const source = program.getSourceFile(join(root, `${file}.ts`)) as SourceFile;
-      const module = await import(pathToFileURL(join(root, 'dist', `${file}.js`)).href);
+      const module = await import(pathToFileURL(join(root, `${file}.ts`)).href);
       // Skip the default export: the module also exports that value under a name.
       const values = new Set(Object.keys(module).filter((key) => key !== 'default'));
       entries.set(name, {

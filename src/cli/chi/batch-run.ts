@@ -14,7 +14,7 @@ import { Piscina } from 'piscina';
 import { withoutPreloads } from '../../actor/supervisor/preloads.ts';
 import { RaftError } from '../../base/errors.ts';
 import { systemClock } from '../../base/time/clock.ts';
-import { builtFile, poolOptions } from '../../built-file.ts';
+import { moduleFile, poolOptions } from '../../built-file.ts';
 import type { BatchRun, BatchTask } from '../../lab/chistributed/batch-task.ts';
 import { Expectation, type Mismatch } from '../../lab/chistributed/expectation.ts';
 import { mistakeText } from '../../lab/chistributed/mistake.ts';
@@ -59,7 +59,7 @@ export interface RunFlags {
   readonly transcripts: string | undefined;
 }
 
-const worker = builtFile('workers/run-script.js');
+const worker = moduleFile('workers/run-script');
 
 /**
  * Extra time beyond the run's limit before its thread is terminated. A busy machine can be slow to

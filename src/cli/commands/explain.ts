@@ -10,7 +10,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { describe, flag, nameAdvice, optionError } from '../../base/options/options.ts';
 import { setting } from '../../base/options/setting.ts';
-import { builtFile } from '../../built-file.ts';
+import { packageFile } from '../../built-file.ts';
 import type { CommandMaker } from '../command.ts';
 import { define } from '../define-command.ts';
 import type { Output, Terminal } from '../terminal/terminal.ts';
@@ -67,7 +67,7 @@ Examples:
 
 /** Returns the lines of each transcript, by name. */
 function readTranscripts(): Map<string, string[]> {
-  const folder = builtFile('../docs/transcripts/');
+  const folder = packageFile('docs/transcripts/');
   const names = readdirSync(folder).flatMap((file) => /^(.*)\.txt$/.exec(file)?.[1] ?? []);
   return new Map(
     names.map((name) => [

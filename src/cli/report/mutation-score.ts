@@ -8,7 +8,7 @@
  * written for that bug.
  */
 import { readFileSync } from 'node:fs';
-import { builtFile } from '../../built-file.ts';
+import { packageFile } from '../../built-file.ts';
 
 export interface MutationScore {
   /** The maximum number of seeds that were run for each bug. */
@@ -72,7 +72,7 @@ export interface ScoredBug {
   readonly renewedAt?: string;
 }
 
-export const scoreFile: URL = builtFile('../docs/internals/mutation-tests.json');
+export const scoreFile: URL = packageFile('docs/internals/mutation-tests.json');
 
 export function readScore(): MutationScore {
   return JSON.parse(readFileSync(scoreFile, 'utf8')) as MutationScore;

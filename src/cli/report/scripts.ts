@@ -9,7 +9,7 @@ import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { seconds } from '../../base/format/figures.ts';
 import { type Markup, markup } from '../../base/format/markup.ts';
-import { builtFile } from '../../built-file.ts';
+import { packageFile } from '../../built-file.ts';
 import type { CheckedRun } from '../chi/batch-run.ts';
 import {
   type Chapter,
@@ -27,7 +27,7 @@ const limitSeconds = 300;
 export async function scripts(context: ExperimentContext): Promise<Chapter> {
   const { effort, seed, signal, reportProgress, origin } = context;
   const { findScripts, runBatch } = await import('../chi/batch-run.ts');
-  const folder = fileURLToPath(builtFile('../examples/chistributed'));
+  const folder = fileURLToPath(packageFile('examples/chistributed'));
   const found = await findScripts(folder);
   const virtualTime = !effort.hasLiveScripts;
   const flags = { repeat: 1, parallel, timeout: limitSeconds, transcripts: undefined };

@@ -4,7 +4,7 @@
  */
 import type * as Grpc from '@grpc/grpc-js';
 import { packError, RaftError } from '../../base/errors.ts';
-import { builtFile } from '../../built-file.ts';
+import { codeFile } from '../../built-file.ts';
 import { chooseThread, needsThread } from '../transport/switching-channel.ts';
 
 export type GrpcPackage = typeof Grpc;
@@ -95,7 +95,7 @@ async function importGrpc(): Promise<GrpcPackage> {
       // A module loaded with `require` belongs to the main context and rejects callbacks from other
       // contexts, so send requests through the worker thread.
       chooseThread();
-      return process.getBuiltinModule('node:module').createRequire(builtFile('.'))(name);
+      return process.getBuiltinModule('node:module').createRequire(codeFile('.'))(name);
     }
     // A bundle cannot resolve the alias, but the package may be installed next to the bundle.
     try {

@@ -9,11 +9,11 @@ import type { Worker } from 'node:worker_threads';
 import { withoutPreloads } from '../../actor/supervisor/preloads.ts';
 import { entryFor } from '../../actor/supervisor/thread-entry.ts';
 import { newThread } from '../../base/runtime/new-thread.ts';
-import { builtFile } from '../../built-file.ts';
+import { moduleFile } from '../../built-file.ts';
 import type { CallCallback, GrpcChannel, GrpcRequest, GrpcStream } from './channel.ts';
 import { bufferOf, type ChannelCommand, type ChannelEvent, type Target } from './protocol.ts';
 
-const threadFile = 'workers/etcd-channels.js';
+const threadFile = 'workers/etcd-channels';
 
 /**
  * The shared worker thread. It runs while any channel is open, and keeps the process alive only
@@ -26,7 +26,7 @@ class ChannelThread {
 
   constructor() {
     const inheritance = withoutPreloads();
-    this.#worker = newThread(entryFor(builtFile(threadFile), inheritance), inheritance);
+    this.#worker = newThread(entryFor(moduleFile(threadFile), inheritance), inheritance);
     this.#worker.on('message', (event: ChannelEvent) => this.#handleEvent(event));
     this.#worker.on('error', (error) => this.#fail(error as Error));
     this.#worker.unref();
@@ -85,7 +85,7 @@ export class ThreadChannel implements GrpcChannel {
 
   /** Whether the worker's script exists. A bundled application may not include it. */
   static isAvailable(): boolean {
-    return existsSync(builtFile(threadFile));
+    return existsSync(moduleFile(threadFile));
   }
 
   constructor(target: Target) {

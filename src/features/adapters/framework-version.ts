@@ -8,7 +8,7 @@
 import { readFileSync } from 'node:fs';
 import { type RaftError, tryOrUndefined } from '../../base/errors.ts';
 import { optionError } from '../../base/options/options.ts';
-import { builtFile } from '../../for-features.ts';
+import { codeFile } from '../../for-features.ts';
 
 /** The oldest and newest supported major version of each framework. */
 export const frameworkMajors = {
@@ -48,7 +48,7 @@ export function unsupportedVersionError(name: Framework, version: string): RaftE
  * every framework exports its package.json.
  */
 function installedVersionOf(name: Framework): string | undefined {
-  for (let directory = builtFile('src/'); ;) {
+  for (let directory = codeFile('src/'); ;) {
     const file = new URL(`node_modules/${name}/package.json`, directory);
     const version = tryOrUndefined(() => JSON.parse(readFileSync(file, 'utf8')).version);
     if (typeof version === 'string') return version;

@@ -13,7 +13,7 @@ import { withoutPreloads } from '../../actor/supervisor/preloads.ts';
 import { newThread } from '../../base/runtime/new-thread.ts';
 import { CallDeadline } from '../../base/time/call-deadline.ts';
 import { systemClock } from '../../base/time/clock.ts';
-import { builtFile, embeddedText } from '../../built-file.ts';
+import { embeddedText, moduleFile } from '../../built-file.ts';
 import type { CheckTask } from './check-task.ts';
 import { searchBytesMax } from './memory-limit.ts';
 import type { PartResult } from './part.ts';
@@ -106,6 +106,6 @@ async function resultOf(worker: Worker): Promise<PartResult> {
 }
 
 function threadUrl(): URL {
-  if (typeof CHECK_THREAD === 'undefined') return builtFile('workers/check-history.js');
+  if (typeof CHECK_THREAD === 'undefined') return moduleFile('workers/check-history');
   return new URL(`data:text/javascript,${encodeURIComponent(embeddedText(CHECK_THREAD))}`);
 }

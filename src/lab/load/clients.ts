@@ -11,7 +11,7 @@ import type { WorkerOptions } from 'node:worker_threads';
 import { Piscina } from 'piscina';
 import { withoutPreloads } from '../../actor/supervisor/preloads.ts';
 import { Prng } from '../../base/prng.ts';
-import { builtFile, poolOptions } from '../../built-file.ts';
+import { moduleFile, poolOptions } from '../../built-file.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { LoadReport } from './load.ts';
 import type { LoadSize, LoadTarget } from './load-options.ts';
@@ -48,7 +48,7 @@ export function clientOnThisThread(
 /** A pool of worker threads that generate load, each with its own client. */
 export type LoadPool = Piscina<LoadTask, LoadReport>;
 
-const loadWorker = builtFile('workers/load.js');
+const loadWorker = moduleFile('workers/load');
 
 /**
  * Starts the pool. Pass `execArgv` and `env` if a custom workload needs this thread's module

@@ -4,9 +4,9 @@
  */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { builtFile } from '../../built-file.ts';
+import { moduleFile } from '../../built-file.ts';
 
-const balsa = fileURLToPath(builtFile('src/cli/main.js'));
+const balsa = fileURLToPath(moduleFile('src/cli/main'));
 const outputBytesMax = 2 ** 26;
 
 /** The exit status and output of a finished process. */

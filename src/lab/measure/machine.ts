@@ -7,7 +7,7 @@ import { realpath } from 'node:fs/promises';
 import { arch, availableParallelism, cpus, platform, totalmem } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { builtFile } from '../../built-file.ts';
+import { packageFile } from '../../built-file.ts';
 
 export interface MachineDescription {
   /** The CPU model, as reported by the operating system. */
@@ -31,7 +31,7 @@ export function describeMachine(): MachineDescription {
   };
 }
 
-const ownRoot = fileURLToPath(builtFile('../'));
+const ownRoot = fileURLToPath(packageFile(''));
 
 /**
  * Returns the short hash of the commit being measured, followed by `+` if the code has uncommitted

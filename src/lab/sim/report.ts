@@ -14,8 +14,8 @@ export function testSource(seed: number, scenario: Scenario, violation: Violatio
   const { invariant, text } = violation;
   const lines = [
     "import test from 'ava';",
-    "import type { Scenario } from '../../../src/lab/sim/scenario.js';",
-    "import { runScenario } from '../../../src/lab/sim/simulation.js';",
+    "import type { Scenario } from '../../../src/lab/sim/scenario.ts';",
+    "import { runScenario } from '../../../src/lab/sim/simulation.ts';",
     '',
     `// Violated the invariant '${invariant}': ${text.replace(/\s+/g, ' ')}`,
     `const scenario: Scenario = ${JSON.stringify(scenario, undefined, 2)};`,

@@ -5,7 +5,7 @@
  */
 import { Piscina } from 'piscina';
 import { withoutPreloads } from '../../actor/supervisor/preloads.ts';
-import { builtFile, poolOptions } from '../../built-file.ts';
+import { moduleFile, poolOptions } from '../../built-file.ts';
 import type { SeedReport, SeedsTask } from './simulation.ts';
 
 export interface SeedRange {
@@ -36,7 +36,7 @@ export async function runSeeds(
   { first, last }: SeedRange,
   { threads, signal, isOver, onReport, ...kind }: SeedPoolOptions,
 ): Promise<void> {
-  const options = poolOptions(builtFile('workers/simulate.js'), withoutPreloads());
+  const options = poolOptions(moduleFile('workers/simulate'), withoutPreloads());
   const pool = new Piscina({ ...options, minThreads: threads, maxThreads: threads });
   let next = first;
   const work = async (): Promise<void> => {

@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { Script } from 'node:vm';
-import { builtFile } from '../../built-file.ts';
+import { bundleFile } from '../../built-file.ts';
 import { readBytecode, saveBytecode } from './bytecode.ts';
 import type * as node from './node.ts';
 import { readSharedBytecode, shareBytecode } from './shared-bytecode.ts';
@@ -96,5 +96,5 @@ function readScript(filename: string): Buffer {
 }
 
 export function scriptPath(): string {
-  return fileURLToPath(builtFile(`workers/${scriptName}`));
+  return fileURLToPath(bundleFile(`workers/${scriptName}`));
 }

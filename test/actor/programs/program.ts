@@ -16,7 +16,7 @@ import { children, drawRound, parties, type Step } from './steps.ts';
 /** Where the children run: in the test's thread, together in one worker, or in a worker each. */
 export type Placement = 'inline' | 'hosted' | 'threads';
 
-const worker = new URL('../fixtures/party-thread.js', import.meta.url);
+const worker = new URL('../fixtures/party-thread.ts', import.meta.url);
 
 /** Throws if the model finds a violation. Returns the kinds of results that the senders saw. */
 export async function runProgram(

@@ -10,7 +10,7 @@ import test from 'ava';
 const run = promisify(execFile);
 
 test("a cluster can be disposed in a separate VM context, such as Jest's", async (t) => {
-  const program = fileURLToPath(new URL('./fixtures/context-of-its-own.js', import.meta.url));
+  const program = fileURLToPath(new URL('./fixtures/context-of-its-own.ts', import.meta.url));
   const args = ['--experimental-vm-modules', '--no-warnings', program];
 
   const { stdout } = await run(process.execPath, args, { timeout: 30_000 });

@@ -96,7 +96,7 @@ for (const [title, mode] of [
   ['closing a node', 'close'],
 ]) {
   test(`${title} while the thread pool is blocked leaves no descriptor open`, async (t) => {
-    const program = join(import.meta.dirname, 'fixtures/blocked-pool.js');
+    const program = join(import.meta.dirname, 'fixtures/blocked-pool.ts');
     const options = { env: { ...process.env, UV_THREADPOOL_SIZE: '1' }, timeout: 30_000 };
 
     const running = promisify(execFile)(process.execPath, [program, mode], options);

@@ -58,7 +58,7 @@ test('setTimer() throws a RangeError for a negative or NaN delay', (t) => {
 
 // This test uses a worker thread so that it can observe whether the thread exits.
 test('a timer keeps its thread alive, unless keepsAlive is false', async (t) => {
-  const clock = new URL('../../../src/base/time/clock.js', import.meta.url).href;
+  const clock = new URL('../../../src/base/time/clock.ts', import.meta.url).href;
   const run = (delayMs: number, options: string): Promise<number> => {
     const program = `import(${JSON.stringify(clock)}).then(({ systemClock }) => {
       systemClock.setTimer(${delayMs}, () => process.exit(7), ${options});
@@ -73,7 +73,7 @@ test('a timer keeps its thread alive, unless keepsAlive is false', async (t) => 
 
 // This test uses a worker thread, in which performance.now() would start at 0.
 test('timestamps from different threads are comparable', async (t) => {
-  const clock = new URL('../../../src/base/time/clock.js', import.meta.url).href;
+  const clock = new URL('../../../src/base/time/clock.ts', import.meta.url).href;
   const program = `import(${JSON.stringify(clock)}).then(({ systemClock }) => {
     require('node:worker_threads').parentPort.postMessage(systemClock.nowMs());
   });`;

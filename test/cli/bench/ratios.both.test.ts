@@ -21,7 +21,7 @@ const manifest = { name: 'balsa', version: '9.9.9', exports: { '.': { default: '
 function otherBuild(t: ExecutionContext, body: string): { folder: string; notes(): string[] } {
   const folder = join(directoryOf(t), 'a build');
   const file = join(folder, 'notes');
-  const real = new URL('../../../../lib/src/index.js', import.meta.url);
+  const real = new URL('../../../lib/src/index.js', import.meta.url);
   mkdirSync(folder);
   writeFileSync(join(folder, 'package.json'), JSON.stringify(manifest));
   writeFileSync(

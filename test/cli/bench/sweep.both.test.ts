@@ -150,7 +150,7 @@ soak(
 soak(
   'the example state machine and workload run as TypeScript files on worker threads',
   async (t) => {
-    const cwd = fileURLToPath(new URL('../../../../examples', import.meta.url));
+    const cwd = fileURLToPath(new URL('../../../examples', import.meta.url));
     const flags = '--machine ./order-book.ts --workload ./orders.ts --threads 3 --clients 2';
 
     const { stdout, stderr, exitCode } = await balsa(wordsOf(flags), { cwd });

@@ -14,8 +14,7 @@ import { soak, test } from '../../support/soak.ts';
 import { balsa, type Ended, start } from '../balsa.ts';
 import { inProcess } from '../in-process.ts';
 
-/** This file runs from dist/test/cli. */
-const examples = fileURLToPath(new URL('../../../../examples/chistributed/', import.meta.url));
+const examples = fileURLToPath(new URL('../../../examples/chistributed/', import.meta.url));
 
 function tool(args: readonly string[], options: Parameters<typeof balsa>[1] = {}): Promise<Ended> {
   return balsa(args, { program: 'chistributed', ...options });
@@ -200,7 +199,7 @@ soak(
 );
 
 test('package.json declares both balsa and balsa-chistributed, and both files exist', async (t) => {
-  const root = new URL('../../../../', import.meta.url);
+  const root = new URL('../../../', import.meta.url);
 
   const { bin } = JSON.parse(await readFile(new URL('package.json', root), 'utf8'));
 

@@ -7,8 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { soak, test } from '../../support/soak.ts';
 import { balsa } from '../balsa.ts';
 
-/** This file runs from dist/test/cli. */
-const folder = fileURLToPath(new URL('../../../../examples/chistributed/', import.meta.url));
+const folder = fileURLToPath(new URL('../../../examples/chistributed/', import.meta.url));
 
 for (const script of ['basic', 'tour']) {
   soak(`balsa run ${script}.chi prints exactly the contents of its .expected file`, async (t) => {

@@ -78,7 +78,7 @@ soak(
   'all survivors receive the most advanced log, including the state of a custom state machine',
   async (t) => {
     const dataDir = directoryOf(t);
-    const stateMachine = new URL('../../releases/fixtures/list-machine.js', import.meta.url);
+    const stateMachine = new URL('../../releases/fixtures/list-machine.ts', import.meta.url);
     const options = { dataDir, size: 5, stateMachine, threads: 5 };
     const state = await withCluster(options, async (cluster) => {
       await cluster.crash('n1', { restart: false });

@@ -157,7 +157,7 @@ soak(
   async (t) => {
     const directory = directoryOf(t);
     const [dataDir, file] = [join(directory, 'data'), join(directory, 'backup')];
-    const stateMachine = new URL('../../cluster/fixtures/ledger-machine.js', import.meta.url);
+    const stateMachine = new URL('../../cluster/fixtures/ledger-machine.ts', import.meta.url);
     {
       await using cluster = await createCluster({ size: 1, stateMachine });
       await cluster.submit({ kind: 'add', by: 7 });
@@ -181,7 +181,7 @@ soak(
   async (t) => {
     const directory = directoryOf(t);
     const [dataDir, file] = [join(directory, 'data'), join(directory, 'backup')];
-    const url = new URL('../../cluster/fixtures/ledger-machine.js', import.meta.url);
+    const url = new URL('../../cluster/fixtures/ledger-machine.ts', import.meta.url);
     const options = { size: 1, threads: 0, stateMachine: url, machines: { books: url } };
     const run = (...words: string[]) =>
       balsaHere(['snapshot', 'export', '--data-dir', dataDir, ...words]);

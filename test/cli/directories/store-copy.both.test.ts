@@ -58,7 +58,7 @@ function copy(source: Cluster, target: Cluster, options: Partial<CopyOptions> = 
 test.serial(
   'the idempotency records of custom state machine commands are not copied @slow',
   async (t) => {
-    const stateMachine = new URL('../../cluster/fixtures/ticket-machine.js', import.meta.url);
+    const stateMachine = new URL('../../cluster/fixtures/ticket-machine.ts', import.meta.url);
     await using source = await createCluster({
       size: 1,
       threads: 0,

@@ -103,7 +103,7 @@ soak(
 soak(
   'an export preserves the custom state machine and the codec, even with the smallest entryBytesMax',
   async (t) => {
-    const stateMachine = new URL('../../cluster/fixtures/ledger-machine.js', import.meta.url);
+    const stateMachine = new URL('../../cluster/fixtures/ledger-machine.ts', import.meta.url);
     const options = { stateMachine, codec: 'json', entryBytesMax: 4_096 } as const;
     const { cluster, directory, dataDir } = await runningCluster(t, { size: 1, ...options });
     await cluster.submit({ kind: 'add', by: 7 });

@@ -176,7 +176,7 @@ soak(
 soak(
   "member replace copies a custom state machine's state to the new node without loading its module",
   async (t) => {
-    const stateMachine = new URL('../../sharing/peer/fixtures/tally-machine.js', import.meta.url);
+    const stateMachine = new URL('../../sharing/peer/fixtures/tally-machine.ts', import.meta.url);
     const options = { size: 1, stateMachine, checkpointBytes: 2 ** 20, requestTimeoutMs: 60_000 };
     const { dataDir, cluster } = await runningCluster(t, options);
     await cluster.submit('a');

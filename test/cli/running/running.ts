@@ -53,7 +53,7 @@ async function startFixture(
   name: string,
   words: readonly string[],
 ): Promise<ChildProcess> {
-  const file = fileURLToPath(new URL(`../fixtures/${name}.js`, import.meta.url));
+  const file = fileURLToPath(new URL(`../fixtures/${name}.ts`, import.meta.url));
   const program = spawn(process.execPath, [file, ...words], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });

@@ -28,7 +28,7 @@ const causes = [
 ];
 
 async function begin(t: ExecutionContext, dataDir: string, mode = 'shared'): Promise<ChildProcess> {
-  const file = fileURLToPath(new URL('../fixtures/ends.js', import.meta.url));
+  const file = fileURLToPath(new URL('../fixtures/ends.ts', import.meta.url));
   const program = spawn(process.execPath, [file, dataDir, mode]);
   t.teardown(() => kill(program));
   await once(program.stdout, 'data');

@@ -17,7 +17,7 @@ import { soak, test } from '../../support/soak.ts';
 import { balsa, lineWith, start } from '../balsa.ts';
 import { closedPlace, placeAt } from './stores.ts';
 
-const pileMachine = new URL('../../cluster/fixtures/pile-machine.js', import.meta.url);
+const pileMachine = new URL('../../cluster/fixtures/pile-machine.ts', import.meta.url);
 const commands = [['get', 'a'], ['set', 'a', '1'], ['delete', 'a'], ['keys'], ['watch']] as const;
 
 test.serial(
@@ -83,7 +83,7 @@ soak(
   },
 );
 
-const ticketMachine = new URL('../../cluster/fixtures/ticket-machine.js', import.meta.url);
+const ticketMachine = new URL('../../cluster/fixtures/ticket-machine.ts', import.meta.url);
 
 for (const [what, command] of [
   ['errors', 'no'],

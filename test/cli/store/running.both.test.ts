@@ -220,7 +220,7 @@ soak('keys lists many keys, and exits cleanly when the reader closes the pipe', 
   t.like(await head.ended, { exitCode: 0, stderr: '' });
 });
 
-const pileMachine = new URL('../../cluster/fixtures/pile-machine.js', import.meta.url);
+const pileMachine = new URL('../../cluster/fixtures/pile-machine.ts', import.meta.url);
 
 for (const [what, options] of [
   ['', {}],

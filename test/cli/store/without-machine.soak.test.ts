@@ -14,8 +14,8 @@ import test from 'ava';
 import { directoryOf } from '../../support/directory.ts';
 import { closedPlace, newPlace } from './stores.ts';
 
-const stateMachine = new URL('../../cluster/fixtures/ticket-machine.js', import.meta.url);
-const index = new URL('../../../src/index.js', import.meta.url);
+const stateMachine = new URL('../../cluster/fixtures/ticket-machine.ts', import.meta.url);
+const index = new URL('../../../src/index.ts', import.meta.url);
 
 /**
  * Runs a program that is killed at its end or during a state machine command, without saving a

@@ -161,7 +161,7 @@ test.serial(
   async (t) => {
     const folder = mkdtempSync(join(tmpdir(), 'balsa-'));
     t.teardown(() => rmSync(folder, { recursive: true }));
-    const machine = new URL('../../releases/fixtures/list-machine.js', import.meta.url);
+    const machine = new URL('../../releases/fixtures/list-machine.ts', import.meta.url);
     const options = { ...small, machines: { one: machine, two: machine } };
     const [dataDir, backup] = [join(folder, 'data'), join(folder, 'backup')];
     const play = async (store) => {

@@ -7,7 +7,7 @@ import { directoryOf } from '../../support/directory.ts';
 
 const patient = { requestTimeoutMs: 60_000 };
 const hourMs = 3_600_000;
-const stateMachine = new URL('../fixtures/calendar-machine.js', import.meta.url);
+const stateMachine = new URL('../fixtures/calendar-machine.ts', import.meta.url);
 
 /** Returns a function that sets how far this thread's wall clock is ahead. */
 function wallClockOf(t: ExecutionContext): (aheadMs: number) => void {

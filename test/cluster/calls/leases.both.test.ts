@@ -20,7 +20,7 @@ const dayMs = 86_400_000;
 /** Resolves when another thread has the lock, and blocks. */
 async function holder(t: ExecutionContext, cluster: Cluster, ttlMs: number): Promise<Worker> {
   const workerData: HolderData = { port: await cluster.port(), ttlMs };
-  const worker = new Worker(new URL('../fixtures/holding-thread.js', import.meta.url), {
+  const worker = new Worker(new URL('../fixtures/holding-thread.ts', import.meta.url), {
     workerData,
   });
   t.teardown(() => worker.terminate());

@@ -54,7 +54,7 @@ for (const [what, hurt] of Object.entries(faults)) {
     await using cluster = await createCluster(quick);
     const words = new Int32Array(new SharedArrayBuffer(8));
     const workerData: PeekerData = { port: await cluster.port(), words };
-    const worker = new Worker(new URL('../fixtures/peeking-thread.js', import.meta.url), {
+    const worker = new Worker(new URL('../fixtures/peeking-thread.ts', import.meta.url), {
       workerData,
     });
     t.teardown(() => worker.terminate());

@@ -57,7 +57,7 @@ test('setMany accepts as many keys as fit in a log entry, and rejects a larger c
 });
 
 test('an undefined command or query reaches a custom state machine as undefined, not as null', async (t) => {
-  const stateMachine = new URL('../fixtures/echo-machine.js', import.meta.url);
+  const stateMachine = new URL('../fixtures/echo-machine.ts', import.meta.url);
   await using cluster = await createCluster({ size: 1, threads: 0, stateMachine });
 
   t.is((await cluster.submit(undefined)).result, 'undefined');

@@ -307,7 +307,7 @@ soak(
   "a custom state machine's state is restored from a backup, and restoring without that state machine fails",
   async (t) => {
     const file = join(directoryOf(t), 'backup');
-    const stateMachine = new URL('../fixtures/ledger-machine.js', import.meta.url);
+    const stateMachine = new URL('../fixtures/ledger-machine.ts', import.meta.url);
     const add = { kind: 'add', by: 1 } as const;
     {
       await using cluster = await createCluster({ stateMachine });

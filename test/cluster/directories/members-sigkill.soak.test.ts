@@ -9,7 +9,7 @@ import { directoryOf } from '../../support/directory.ts';
 import { faultSteps } from '../../support/seeds.ts';
 import { withCluster } from './changed.ts';
 
-const program = fileURLToPath(new URL('../fixtures/change-until-killed.js', import.meta.url));
+const program = fileURLToPath(new URL('../fixtures/change-until-killed.ts', import.meta.url));
 
 /** Runs the change in a process that kills itself at this step, and returns its output lines. */
 function killedAt(dataDir: string, change: string, step: number): Promise<string[]> {

@@ -17,7 +17,7 @@ import { trials } from '../../support/seeds.ts';
 
 const kills = trials(10, 40);
 const keys = 8;
-const writer = fileURLToPath(new URL('../fixtures/write-cluster-until-killed.js', import.meta.url));
+const writer = fileURLToPath(new URL('../fixtures/write-cluster-until-killed.ts', import.meta.url));
 
 /** Tracks the last acknowledged value of each key across all runs. */
 class Ledger {

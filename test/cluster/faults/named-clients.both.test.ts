@@ -12,7 +12,7 @@ const patient = { timeoutMs: 60_000 };
 const invalid = { code: 'RAFT_INVALID_OPTION' };
 const cutOff = { message: /fault has disconnected this client/ };
 const effect = { kind: 'drop' } as const;
-const library = new URL('../../../src/index.js', import.meta.url).href;
+const library = new URL('../../../src/index.ts', import.meta.url).href;
 
 async function open(threads = 0) {
   const cluster = await createCluster({ threads, requestTimeoutMs: 60_000 });

@@ -13,7 +13,7 @@ const test = process.platform === 'linux' ? ava.serial : ava.serial.skip;
 const mebi = 2 ** 20;
 
 async function reportOf(fixture: string, input: object, flags: string[] = []) {
-  const program = fileURLToPath(new URL(`./fixtures/${fixture}.js`, import.meta.url));
+  const program = fileURLToPath(new URL(`./fixtures/${fixture}.ts`, import.meta.url));
   const words = [...flags, program, JSON.stringify(input)];
   const { stdout } = await promisify(execFile)(process.execPath, words, { timeout: hangMs });
   return JSON.parse(stdout);

@@ -140,7 +140,7 @@ test.serial('a burst of writes does not make reads, deletes or locks fail', asyn
 
 async function burstInThread(t: ExecutionContext, cluster: Cluster): Promise<[Worker, number]> {
   const workerData = await cluster.port();
-  const worker = new Worker(new URL('fixtures/bursts.js', import.meta.url), { workerData });
+  const worker = new Worker(new URL('fixtures/bursts.ts', import.meta.url), { workerData });
   t.teardown(() => worker.terminate());
   const [count] = await once(worker, 'message');
   return [worker, count];

@@ -211,7 +211,7 @@ soak(
       ...cgroup2(`${top2}/a`, { max: 512 * mebi }),
       ...cgroup2(`${top2}/a/b`),
     });
-    const program = fileURLToPath(new URL('fixtures/cgroup-root.js', import.meta.url));
+    const program = fileURLToPath(new URL('fixtures/cgroup-root.ts', import.meta.url));
 
     const { stdout } = await run(root, process.execPath, program, join(root, top2, 'a/memory.max'));
 

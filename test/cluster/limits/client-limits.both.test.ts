@@ -117,7 +117,7 @@ for (const [engine, open] of Object.entries(engines)) {
 }
 
 soak('huge values and keys are rejected in a process with a small heap', async (t) => {
-  const program = fileURLToPath(new URL('fixtures/huge-values.js', import.meta.url));
+  const program = fileURLToPath(new URL('fixtures/huge-values.ts', import.meta.url));
 
   const { stdout } = await promisify(execFile)(process.execPath, [
     '--max-old-space-size=96',

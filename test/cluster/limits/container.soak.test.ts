@@ -10,7 +10,7 @@ import { directoryOf } from '../../support/directory.ts';
 import { hangMs } from '../../support/hang.ts';
 
 const test = process.platform === 'linux' ? ava.serial : ava.serial.skip;
-const program = fileURLToPath(new URL('./fixtures/container.js', import.meta.url));
+const program = fileURLToPath(new URL('./fixtures/container.ts', import.meta.url));
 const limit = 512;
 // V8 sizes its young generation by the real memory, which the mock does not reach. This is the most
 // that it takes in a container of 2 GiB. Without a limit, Node.js 26 takes twice as much.

@@ -268,7 +268,7 @@ soak('the responses cached in sessions never fill the log of a small store', asy
 soak(
   "a custom state machine's state counts toward the limit, and a small command can still clear it",
   async (t) => {
-    const stateMachine = new URL('../fixtures/pile-machine.js', import.meta.url);
+    const stateMachine = new URL('../fixtures/pile-machine.ts', import.meta.url);
     await using cluster = await createCluster({ ...small, stateMachine });
 
     const count = await untilFull(() => cluster.submit('x'.repeat(10_000)));

@@ -81,7 +81,7 @@ for (const kind of ['memory', 'disk'] as const) {
 test.serial(
   'a custom state machine handles commands, results and queries at the minimum sizes',
   async (t) => {
-    const stateMachine = new URL('../fixtures/ledger-machine.js', import.meta.url);
+    const stateMachine = new URL('../fixtures/ledger-machine.ts', import.meta.url);
     await using cluster = await createCluster({ ...least, stateMachine });
     await cluster.waitForLeader();
     const away = awayOf(cluster);

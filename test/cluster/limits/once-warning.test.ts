@@ -10,7 +10,7 @@ import { balsaHere } from '../../cli/in-process.ts';
 import { directoryOf } from '../../support/directory.ts';
 import { until } from '../../support/until.ts';
 
-const stateMachine = new URL('../fixtures/ticket-machine.js', import.meta.url);
+const stateMachine = new URL('../fixtures/ticket-machine.ts', import.meta.url);
 const storeBytesMax = 2 ** 16;
 const small = { size: 1, threads: 0, storeBytesMax, requestTimeoutMs: 60_000 } as const;
 const advice = /calls per second × TTL in seconds × bytes per record.*once: \{ key, ttlMs \}/;

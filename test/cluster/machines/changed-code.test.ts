@@ -307,7 +307,7 @@ test.serial(
     const dataDir = directoryOf(t);
     const old = deploy(t, dataDir, { result: 'null' });
     const script = `
-    const { openStore } = await import(${JSON.stringify(import.meta.resolve('../../../src/index.js'))});
+    const { openStore } = await import(${JSON.stringify(import.meta.resolve('../../../src/index.ts'))});
     const options = ${JSON.stringify({ dataDir, shared: true })};
     const store = await openStore({ ...options, machines: { till: new URL('${old.stateMachine}') } });
     process.stdin.once('data', async () => {
@@ -381,7 +381,7 @@ test.serial('a receipt has the state even while an export is reading a snapshot'
 /** Deposits 300, and kills the process when a fourth command has been logged but not answered. */
 function killDuringCommand(release: Release, size: number): void {
   const script = `
-    const { createCluster } = await import(${JSON.stringify(import.meta.resolve('../../../src/index.js'))});
+    const { createCluster } = await import(${JSON.stringify(import.meta.resolve('../../../src/index.ts'))});
     const stateMachine = new URL('${release.stateMachine}');
     const cluster = await createCluster({ ...${JSON.stringify({ ...release, size })}, stateMachine });
     for (let count = 0; count < 3; count += 1) await cluster.submit(100);

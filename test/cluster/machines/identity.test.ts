@@ -2,12 +2,14 @@
  * Tests which changes count as changed code. The state machine is large and returns no results, so
  * after a crash it opens if and only if its identity is the same. Each release is in another folder.
  */
+
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
+import { bundleFile } from '../../../src/built-file.ts';
 import { createCluster } from '../../../src/index.ts';
 import { directoryOf } from '../../support/directory.ts';
 import { hangMs } from '../../support/hang.ts';
@@ -170,7 +172,7 @@ test.serial(
   'with the worker option, the code includes the files that it reads @slow',
   async (t) => {
     const dataDir = directoryOf(t);
-    const worker = new URL('../../../workers/replica-bundle.js', import.meta.url);
+    const worker = bundleFile('workers/replica-bundle.js');
     const uses = dependencies['a file with a computed name'] as Dependency;
     const withFee = (cents: number) => ({
       ...releaseOf(t, dataDir, uses, cents),
@@ -322,7 +324,7 @@ test.serial('fake timers that are active while a store opens can be removed agai
 /** Runs a program in a new process. Its `end` prints a value and exits without closing anything. */
 function outputOf(release: Release, program: string): string {
   const script = `
-    import { createCluster } from ${JSON.stringify(import.meta.resolve('../../../src/index.js'))};
+    import { createCluster } from ${JSON.stringify(import.meta.resolve('../../../src/index.ts'))};
     const options = { ...${JSON.stringify(release)}, stateMachine: new URL('${release.stateMachine}') };
     const end = (value) => (process.stdout.write(String(value)), process.exit());
     ${program}`;

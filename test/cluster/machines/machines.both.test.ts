@@ -6,7 +6,7 @@ import { directoryOf } from '../../support/directory.ts';
 import { soak, test } from '../../support/soak.ts';
 
 const quick = { electionTimeout: { minMs: 100, maxMs: 200 }, heartbeatMs: 30 };
-const ledger = new URL('../fixtures/ledger-machine.js', import.meta.url);
+const ledger = new URL('../fixtures/ledger-machine.ts', import.meta.url);
 const add = (by: number) => ({ kind: 'add', by });
 
 test.serial(

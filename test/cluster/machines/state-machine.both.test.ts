@@ -23,7 +23,7 @@ const ledger: ClusterOptions = {
   electionTimeout: { minMs: 100, maxMs: 200 },
   heartbeatMs: 30,
   requestTimeoutMs: 20_000,
-  stateMachine: new URL('../fixtures/ledger-machine.js', import.meta.url),
+  stateMachine: new URL('../fixtures/ledger-machine.ts', import.meta.url),
 };
 const add = { kind: 'add', by: 1 } as const;
 const moduleOf = (source: string): URL =>

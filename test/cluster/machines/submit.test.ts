@@ -12,7 +12,7 @@ import { simulateEach } from '../../lab/test/many-seeds.ts';
 import { directoryOf } from '../../support/directory.ts';
 import { until } from '../../support/until.ts';
 
-const stateMachine = new URL('../fixtures/ticket-machine.js', import.meta.url);
+const stateMachine = new URL('../fixtures/ticket-machine.ts', import.meta.url);
 const usual = { stateMachine, size: 1, threads: 0, requestTimeoutMs: 60_000 };
 const open = (options = {}) => createCluster({ ...usual, ...options });
 const numberOf = ({ result }): number => Number(result);

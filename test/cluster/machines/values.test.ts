@@ -3,7 +3,7 @@ import test from 'ava';
 import { createCluster } from '../../../src/index.ts';
 import { outline } from '../../protocol/values.ts';
 
-const stateMachine = new URL('./fixtures/mirror-machine.js', import.meta.url);
+const stateMachine = new URL('./fixtures/mirror-machine.ts', import.meta.url);
 
 test('Buffers survive in commands, queries and results, while objects with toJSON are rejected', async (t) => {
   await using cluster = await createCluster({ size: 1, threads: 0, stateMachine });

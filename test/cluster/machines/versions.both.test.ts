@@ -11,7 +11,7 @@ import { directoryOf } from '../../support/directory.ts';
 import { soak, test } from '../../support/soak.ts';
 
 function open(dataDir: string | undefined, query: string, options: object = {}) {
-  const stateMachine = new URL(`../fixtures/sum-machine.js?${query}`, import.meta.url);
+  const stateMachine = new URL(`../fixtures/sum-machine.ts?${query}`, import.meta.url);
   return createCluster({ dataDir, stateMachine, threads: 0, tickMs: 50, ...options });
 }
 

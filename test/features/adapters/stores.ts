@@ -38,7 +38,7 @@ async function openOnEtcd(codec: 'balsa' | 'bytes'): Promise<Store> {
 
 /** Starts a process (`fixtures/counter.ts`) that opens the shared store in `dataDir`. */
 export async function startCounter(dataDir: string): Promise<ChildProcess & AsyncDisposable> {
-  const child = fork(new URL('fixtures/counter.js', import.meta.url), [dataDir], { execArgv: [] });
+  const child = fork(new URL('fixtures/counter.ts', import.meta.url), [dataDir], { execArgv: [] });
   const exited = once(child, 'exit');
   const [said] = await Promise.race([once(child, 'message'), exited]);
   if (said !== 'open') throw new Error(`the process has ended with ${said}`);

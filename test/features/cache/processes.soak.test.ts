@@ -85,8 +85,8 @@ for (const [name, test, openOf] of engines) {
 ava.serial('a cache does not keep a process alive, except while a write is pending', async (t) => {
   const url = (path: string): string => JSON.stringify(new URL(path, import.meta.url).href);
   const program = `
-    import { openStore } from ${url('../../../src/index.js')};
-    import { openCache } from ${url('../../../src/features/cache/index.js')};
+    import { openStore } from ${url('../../../src/index.ts')};
+    import { openCache } from ${url('../../../src/features/cache/index.ts')};
     const store = (await openStore({ size: 1 })).unref();
     const cache = openCache(store, 'c', { bytesMax: 10_000, storeWaitMs: 86_400_000 });
     await cache.getOrLoad('k', () => 1);

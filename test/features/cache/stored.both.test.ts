@@ -16,7 +16,7 @@ import { codecs } from '../../../src/protocol/codecs.ts';
 import { soak, test } from '../../support/soak.ts';
 import { cacheOf, hitsOf, keysOf, setAll, storedBytes, storeOf } from './helpers.ts';
 
-const path = new URL('../../../../test/features/cache/fixtures/stored/v1.json', import.meta.url);
+const path = new URL('../../../test/features/cache/fixtures/stored/v1.json', import.meta.url);
 const writtenAtMs = 1_800_000_000_000;
 
 const values = {

@@ -95,7 +95,7 @@ test('the job of a terminated thread is taken over without waiting for a TTL', a
   await using cluster = await createCluster(patient);
   const queue = openQueue(cluster, 'q');
   const workerData = { port: await cluster.port(), work: { leaseTtlMs } };
-  const thread = new Worker(new URL('fixtures/thread.js', import.meta.url), { workerData });
+  const thread = new Worker(new URL('fixtures/thread.ts', import.meta.url), { workerData });
   t.teardown(() => thread.terminate());
   await Promise.all([once(thread, 'message'), queue.add('held', { backoffMs: leaseTtlMs })]);
   const started = { joined: gate(), held: gate() };
@@ -236,7 +236,7 @@ async function guestOf(t) {
 
 for (const [kind, register, argumentsOf] of idlers) {
   register(`an idle worker keeps its process alive until it is closed (${kind})`, async (t) => {
-    const program = fileURLToPath(new URL('fixtures/idle.js', import.meta.url));
+    const program = fileURLToPath(new URL('fixtures/idle.ts', import.meta.url));
     const args = [program, JSON.stringify(await argumentsOf(t))];
 
     const said = await promisify(execFile)(process.execPath, args, { timeout: hangMs });

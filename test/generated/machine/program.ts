@@ -13,7 +13,7 @@ import { verifyMachine } from './model.ts';
  * A function, because the bundle for other test runners loads this module without
  * `import.meta.url`.
  */
-const machineUrl = () => new URL('fixtures/journal-machine.js', import.meta.url).href;
+const machineUrl = () => new URL('fixtures/journal-machine.ts', import.meta.url).href;
 
 function programOf({ dice, clients, history, look }: Run): Program {
   const { nodes = [] } = clients;

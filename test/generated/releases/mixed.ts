@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { type Plan, runProgram, storeSetupOf } from '../rounds.ts';
 import { Processes } from './processes.ts';
 
-export const thisCheckout = fileURLToPath(new URL('../../../..', import.meta.url));
+export const thisCheckout = fileURLToPath(new URL('../../..', import.meta.url));
 
 export interface Mix extends Plan {
   /** Two built checkouts. */

@@ -33,7 +33,7 @@ class Process {
 
   constructor(checkout: string, options: object, onEvent: (event: Event) => void) {
     const args = [checkout, JSON.stringify(options)];
-    const child = fork(new URL('child.js', import.meta.url), args, {
+    const child = fork(new URL('child.ts', import.meta.url), args, {
       ...{ serialization: 'advanced', silent: true, execArgv: [] },
     });
     this.#child = child;

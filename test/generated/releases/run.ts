@@ -1,6 +1,6 @@
 /**
  * Runs the generated programs on processes of this checkout and of the previous release, which it
- * builds from git: node dist/test/generated/releases/run.js COMMIT [SEEDS] [FIRST_SEED] [PROGRAM...]
+ * builds from git: node test/generated/releases/run.ts COMMIT [SEEDS] [FIRST_SEED] [PROGRAM...]
  */
 
 import { buildRelease } from '../../releases/checkout.ts';

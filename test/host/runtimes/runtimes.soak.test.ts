@@ -61,7 +61,7 @@ const jest = {
   passed: /^Tests:.* (\d+) passed/m,
 };
 
-const fixture = (name: string) => fileURLToPath(new URL(`fixtures/${name}.js`, import.meta.url));
+const fixture = (name: string) => fileURLToPath(new URL(`fixtures/${name}.ts`, import.meta.url));
 
 for (const [host, setup] of Object.entries(hosts)) {
   test.serial(

@@ -9,7 +9,7 @@ import { checkCalls, type Model } from '../../../src/lab/index.ts';
 import { hangMs } from '../../support/hang.ts';
 import { soak, test } from '../../support/soak.ts';
 
-const program = fileURLToPath(new URL('fixtures/small-heap.js', import.meta.url));
+const program = fileURLToPath(new URL('fixtures/small-heap.ts', import.meta.url));
 
 async function outcomeOf(name: string): Promise<string> {
   const words = ['--max-old-space-size=64', program, name];

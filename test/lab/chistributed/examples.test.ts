@@ -10,8 +10,7 @@ import test from 'ava';
 import { Expectation } from '../../../src/lab/chistributed/expectation.ts';
 import { transcribe } from './transcript.ts';
 
-// This file runs from dist/test/lab/chistributed.
-const folder = fileURLToPath(new URL('../../../../examples/chistributed/', import.meta.url));
+const folder = fileURLToPath(new URL('../../../examples/chistributed/', import.meta.url));
 const files = readdirSync(folder);
 const scripts = files.filter((file) => file.endsWith('.chi'));
 

@@ -12,7 +12,7 @@ import { runScript } from '../../../src/lab/chistributed/run-script.ts';
 import { SimulatedRuntime } from '../../../src/lab/chistributed/simulated.ts';
 import { soak, times } from '../../support/soak.ts';
 
-const examples = fileURLToPath(new URL('../../../../examples/chistributed/', import.meta.url));
+const examples = fileURLToPath(new URL('../../../examples/chistributed/', import.meta.url));
 const scripts = readdirSync(examples).filter((file) => file.endsWith('.chi'));
 
 /** Runs lines on simulated nodes; resolves to what they printed and to the time that passed. */

@@ -11,7 +11,7 @@ import { runScenario } from '../../../src/lab/sim/simulation.ts';
 import { drawScenario } from '../../../src/lab/sim/swarm/swarm.ts';
 import { soak, test } from '../../support/soak.ts';
 
-const fixture = fileURLToPath(new URL('fixtures/digests.js', import.meta.url));
+const fixture = fileURLToPath(new URL('fixtures/digests.ts', import.meta.url));
 /** Seeds of short runs: some in memory, some with a write-ahead log and disks that fail. */
 const seeds = [4, 8, 50, ...seedsOnDisks(3)];
 

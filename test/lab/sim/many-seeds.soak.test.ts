@@ -11,7 +11,7 @@ import { drawScenario } from '../../../src/lab/sim/swarm/swarm.ts';
 import { hangMs } from '../../support/hang.ts';
 import { seedsOf } from '../../support/seeds.ts';
 
-const filename = new URL('../../../src/lab/sim/simulation.js', import.meta.url).href;
+const filename = new URL('../../../src/lab/sim/simulation.ts', import.meta.url).href;
 
 test.serial(
   'scenarios from new seeds and from seeds that once failed violate no invariant, stay linearizable and commit writes',

@@ -10,7 +10,7 @@ import { type Sim, simulate } from '../../../src/lab/test/index.ts';
 import { failureOf, persist } from './programs.ts';
 
 const ignore = () => {};
-const stateMachine = new URL('machines/fixtures/tables.js?table=plain', import.meta.url);
+const stateMachine = new URL('machines/fixtures/tables.ts?table=plain', import.meta.url);
 const total = (counts: object) => Object.values(counts).reduce((sum, count) => sum + count, 0);
 
 async function greet(sim: Sim) {

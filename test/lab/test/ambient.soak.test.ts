@@ -92,7 +92,7 @@ const files: ProjectFiles = {
 
 async function project(t: ExecutionContext): Promise<string> {
   const cwd = emptyProject(t, files);
-  const entryPoints = [fileURLToPath(new URL('ambient/cases.js', import.meta.url))];
+  const entryPoints = [fileURLToPath(new URL('ambient/cases.ts', import.meta.url))];
   const common = { entryPoints, bundle: true, platform: 'node' } as const;
   await build({ ...common, format: 'esm', outfile: join(cwd, 'cases.mjs') });
   await build({ ...common, format: 'cjs', outfile: join(cwd, 'cases.cjs') });

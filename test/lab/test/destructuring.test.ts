@@ -10,7 +10,7 @@ import { customCallOf } from '../../../src/lab/load/custom-workload.ts';
 import { virtually } from '../../features/queue/helpers.ts';
 import { callDestructured, membersOf, storeCalls } from '../../support/destructuring.ts';
 
-const stateMachine = new URL('../../cluster/fixtures/echo-machine.js', import.meta.url);
+const stateMachine = new URL('../../cluster/fixtures/echo-machine.ts', import.meta.url);
 const ofClient = [...Object.keys(methodTable), ...membersOf('balsa Client')];
 
 test.serial('every method of the store that sim.run() provides can be destructured', (t) =>

@@ -180,7 +180,7 @@ for (const [what, change] of Object.entries(strangeRuntimes)) {
       import { syncBuiltinESMExports } from 'node:module';
       ${change}
       syncBuiltinESMExports();
-      const { simulate } = await import('${new URL('../../../src/lab/test/index.js', import.meta.url)}');
+      const { simulate } = await import('${new URL('../../../src/lab/test/index.ts', import.meta.url)}');
       await simulate({ seeds: 1 }, () => console.log('ran')).catch((error) => console.log(error.message));`;
 
     const output = execFileSync(process.execPath, ['--input-type=module', '-e', program]);

@@ -11,7 +11,7 @@ import { sized, soak, test, times } from '../../support/soak.ts';
 import { simulateEach } from './many-seeds.ts';
 import { byHand, countOnce, failureOf, persist, twoCount } from './programs.ts';
 
-const stateMachine = new URL('fixtures/sum-machine.js', import.meta.url);
+const stateMachine = new URL('fixtures/sum-machine.ts', import.meta.url);
 
 /** What three clients see, and when. */
 function traced(traces: Map<number, string>) {
@@ -62,7 +62,7 @@ test('a seed runs identically alone, among others, and alongside another simulat
 
 soak('setting BALSA_SEED reproduces a failure in another process', async (t) => {
   const program = `
-    import { countBlindly, failureOf, twoCount } from '${new URL('programs.js', import.meta.url)}';
+    import { countBlindly, failureOf, twoCount } from '${new URL('programs.ts', import.meta.url)}';
     const seeds = new Set();
     const run = twoCount(countBlindly);
     const error = await failureOf({}, (sim) => seeds.add(sim.seed) && run(sim));

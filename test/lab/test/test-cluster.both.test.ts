@@ -8,7 +8,7 @@ import { connect } from '../../../src/index.ts';
 import { createTestCluster } from '../../../src/lab/test/test-cluster.ts';
 import { soak, test } from '../../support/soak.ts';
 
-const library = new URL('../../../src/index.js', import.meta.url).href;
+const library = new URL('../../../src/index.ts', import.meta.url).href;
 const options = { threads: 0, requestTimeoutMs: 60_000 };
 
 soak(

@@ -9,7 +9,7 @@ import test from 'ava';
 import { Conversation } from './conversation.ts';
 import type { NetworkOptions } from './network.ts';
 
-const folder = new URL('../../../../docs/transcripts/', import.meta.url);
+const folder = new URL('../../../docs/transcripts/', import.meta.url);
 const { UPDATE_SCENARIOS } = process.env;
 
 /** Raft as in the paper, without PreVote and CheckQuorum. */

@@ -10,7 +10,7 @@ import { threeNodes } from '../../../examples/raft-over-tcp/processes.ts';
 import { directoryOf } from '../../support/directory.ts';
 import { needing } from '../../support/slow.ts';
 
-const readme = new URL('../../../../examples/raft-over-tcp/README.md', import.meta.url);
+const readme = new URL('../../../examples/raft-over-tcp/README.md', import.meta.url);
 const timeoutMs = 60_000;
 const attemptsMax = 20;
 const testWithShell = needing(process.platform !== 'win32');

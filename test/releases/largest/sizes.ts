@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { calls } from './calls.ts';
 
-export const ownCheckout: string = fileURLToPath(new URL('../../../../', import.meta.url));
+export const ownCheckout: string = fileURLToPath(new URL('../../../', import.meta.url));
 export const sizesFile: string = join(ownCheckout, 'test/releases/largest/sizes.json');
 
 /** The kinds of store, in the order of the columns of sizes.json. */
@@ -24,7 +24,7 @@ export function readSizes(): Record<string, number[]> {
 
 const refusals = ['RAFT_INVALID_OPTION', 'RAFT_KEY_TOO_LONG', 'RAFT_VALUE_TOO_LARGE'];
 const requestTimeoutMs = 60_000;
-const machines = { list: new URL('../fixtures/list-machine.js', import.meta.url) };
+const machines = { list: new URL('../fixtures/list-machine.ts', import.meta.url) };
 
 /** Returns whether a call of this size succeeds, on etcd if `url` is set, or else embedded. */
 export async function fits(

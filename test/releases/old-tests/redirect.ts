@@ -2,11 +2,13 @@
  * Redirects the imports of an old release's compiled tests to the current package, and finds the
  * tests that need only its public API.
  */
+
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { entryFiles } from '../../../build/reference/types/library.ts';
 import { filesIn, link, manifest, root } from '../../package/project.ts';
+import { copyFixture } from './copy-fixture.ts';
 import * as standIns from './fixtures/stand-ins.ts';
 
 /** Internal test utilities that never access a store's internals. They keep their old versions. */
@@ -57,7 +59,7 @@ export async function redirectTests(older: string): Promise<string[]> {
   }
   // Some tests write programs that import an entry by its path.
   for (const [entry, path] of entries) writeFileSync(path, `export * from '${entry}';\n`);
-  cpSync(new URL('fixtures/stand-ins.js', import.meta.url), join(dist, 'stand-ins.js'));
+  copyFixture('stand-ins', dist);
   replacePackage(older);
   return files
     .filter((file) => file.endsWith('.test.js') && isOfPublicNames(join(dist, 'test', file), uses))

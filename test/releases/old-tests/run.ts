@@ -1,6 +1,6 @@
 /**
  * Runs an old release's tests of the public API against this checkout's package:
- * node dist/test/releases/old-tests/run.js COMMIT [FOLDER...]
+ * node test/releases/old-tests/run.ts COMMIT [FOLDER...]
  *
  * They are the tests of its `npm test`. They check everything except the wording of messages,
  * after the changelog's upgrade steps have been applied to them (`exceptions.ts`).

@@ -6,9 +6,10 @@
  * application's own error, is still compared exactly.
  * `fixtures/ignore-wording.ts` applies this rule to ava's assertions.
  */
-import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { filesIn, root } from '../../package/project.ts';
+import { copyFixture } from './copy-fixture.ts';
 import { searchedTexts } from './exceptions.ts';
 import { replaceTexts } from './upgrade.ts';
 
@@ -20,7 +21,7 @@ export function ignoreWordingIn(older: string): void {
   const old = phrasesOfPackage(older).join('\n');
   const phrases = phrasesOfPackage(root).filter((phrase) => !old.includes(phrase));
   const ava = join(older, 'node_modules/ava/lib');
-  cpSync(new URL('fixtures/ignore-wording.js', import.meta.url), join(ava, 'ignore-wording.js'));
+  copyFixture('ignore-wording', ava);
   // ava has no hook for its assertions, so this edits the temporary copy.
   const source = readFileSync(join(ava, 'test.js'), 'utf8');
   const anchor = 'testMap.set(this, test);';

@@ -10,7 +10,7 @@ import { soak, test } from '../../support/soak.ts';
 import { machineOf } from './puppet.ts';
 
 const small = { size: 1, threads: 0, requestTimeoutMs: 60_000 };
-const machines = { tally: new URL('./fixtures/tally-machine.js', import.meta.url) };
+const machines = { tally: new URL('./fixtures/tally-machine.ts', import.meta.url) };
 
 /** Each function opens one kind of store, which is closed when the test ends. */
 const kinds: Record<string, (t: ExecutionContext, options: OpenOptions) => Promise<EmbeddedStore>> =

@@ -122,7 +122,7 @@ soak(
   async (t) => {
     t.timeout(600_000);
     const { dataDir } = machineOf(t);
-    const file = fileURLToPath(new URL('./fixtures/short-process.js', import.meta.url));
+    const file = fileURLToPath(new URL('./fixtures/short-process.ts', import.meta.url));
     const counts: number[] = [];
     let left = processes;
     const lane = async (): Promise<void> => {

@@ -132,7 +132,7 @@ soak(
 );
 
 soak('custom state machines serve all processes, even after a host failover', async (t) => {
-  const pile = new URL('../../cluster/fixtures/pile-machine.js', import.meta.url);
+  const pile = new URL('../../cluster/fixtures/pile-machine.ts', import.meta.url);
   const machine = machineOf(t, { machines: { pile } });
   const host = await machine.fork();
   const guest = await machine.open();
@@ -184,7 +184,7 @@ soak(
   'a store that is not shared emits BALSA_NOT_SHARED once in a node:cluster worker',
   async (t) => {
     const { dataDir } = machineOf(t);
-    const file = fileURLToPath(new URL('./fixtures/cluster-worker.js', import.meta.url));
+    const file = fileURLToPath(new URL('./fixtures/cluster-worker.ts', import.meta.url));
     const warningsOf = async (kind: string): Promise<number> => {
       const { stderr } = await promisify(execFile)(process.execPath, [file, kind, dataDir], {
         cwd: dirname(dataDir),

@@ -59,7 +59,7 @@ export function machineOf(t: ExecutionContext, common: OpenOptions = {}): Machin
 }
 
 function puppetOf(options: OpenOptions): Puppet {
-  const file = new URL('./fixtures/puppet.js', import.meta.url);
+  const file = new URL('./fixtures/puppet.ts', import.meta.url);
   const child = fork(file, [JSON.stringify(options)], { execArgv: [], serialization: 'advanced' });
   const exit = once(child, 'exit');
   const responses = new Map<number, (response) => void>();

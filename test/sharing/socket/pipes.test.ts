@@ -32,7 +32,7 @@ function copyForWindows(to: string): void {
 test('a client or host that does not know the secret in the data directory gets RAFT_ACCESS_DENIED @slow', async (t) => {
   const cwd = directoryOf(t);
   copyForWindows(cwd);
-  const program = fileURLToPath(new URL('fixtures/on-pipes.js', import.meta.url));
+  const program = fileURLToPath(new URL('fixtures/on-pipes.ts', import.meta.url));
 
   const { stdout } = await promisify(execFile)(process.execPath, [program], {
     cwd,

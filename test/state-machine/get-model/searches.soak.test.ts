@@ -15,7 +15,7 @@ import { promisify } from 'node:util';
 import test from 'ava';
 
 const run = promisify(execFile);
-const model = new URL('../../../../test/state-machine/get-model/', import.meta.url);
+const model = new URL('../../../test/state-machine/get-model/', import.meta.url);
 const hasSpin = ['spin', 'cc'].every((program) => !spawnSync(program, ['-V']).error);
 const withSpin = hasSpin ? test.serial : test.serial.skip;
 

@@ -423,7 +423,7 @@ test('a reader in another thread never sees a torn or stale value during concurr
   apply(machine, 1, { commands: together(1) }, { commands: stable });
   const reads = trials(5_000, 1_000_000);
   const workerData: ReadsData = { memories: memoriesOf(nodes), progress, reads };
-  const thread = new Worker(new URL('../fixtures/reads.js', import.meta.url), { workerData });
+  const thread = new Worker(new URL('../fixtures/reads.ts', import.meta.url), { workerData });
   const verdict = once(thread, 'message');
   let isOver = false;
   void verdict.finally(() => {

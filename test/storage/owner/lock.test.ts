@@ -14,7 +14,7 @@ import { lockDirectory } from '../../../src/storage/owner/lock.ts';
 import { directoryOf } from '../../support/directory.ts';
 import { needing } from '../../support/slow.ts';
 
-const fixture = fileURLToPath(new URL('../fixtures/hold-directory.js', import.meta.url));
+const fixture = fileURLToPath(new URL('../fixtures/hold-directory.ts', import.meta.url));
 const locked = { code: 'RAFT_STORAGE_LOCKED' };
 
 interface Holder {

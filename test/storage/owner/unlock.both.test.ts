@@ -346,7 +346,7 @@ soak(
     const [dataDir, copy] = [directoryOf(t), directoryOf(t)];
     await using store = await openStore({ dataDir, shared: true, threads: 0 });
     await store.set('k', 1);
-    const page = new URL('../../../../docs/operations/data-directory.md', import.meta.url);
+    const page = new URL('../../../docs/operations/data-directory.md', import.meta.url);
     const [, source] = /const isOfProcess = \/(.*)\/;/.exec(fs.readFileSync(page, 'utf8'));
 
     const filter = (path: string): boolean => !new RegExp(source).test(basename(path));

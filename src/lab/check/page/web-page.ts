@@ -5,7 +5,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { escaped } from '../../../base/format/markup.ts';
-import { builtFile, embeddedText } from '../../../built-file.ts';
+import { bundleFile, embeddedText } from '../../../built-file.ts';
 import { formatJson, type Json } from '../json.ts';
 
 /** The embedded files of `web/`. Defined by the package build (`build/embedded.js`). */
@@ -36,7 +36,7 @@ export function webPage(name: string, { title, data }: PageContent): string {
  * so that they survive bundling.
  */
 export function webFile(path: string): string {
-  if (typeof WEB_FILES === 'undefined') return readFileSync(builtFile(`web/${path}`), 'utf8');
+  if (typeof WEB_FILES === 'undefined') return readFileSync(bundleFile(`web/${path}`), 'utf8');
   webFiles ??= JSON.parse(embeddedText(WEB_FILES));
   return webFiles?.[path] as string;
 }

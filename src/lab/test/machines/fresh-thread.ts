@@ -147,12 +147,12 @@ const program = String.raw`
   });
   const ask = (machine) => {
     const outside = next;
-    const answers = read().queries.map((one) => {
+    const responses = read().queries.map((one) => {
       next = sequence();
       return call('query', () => encode(machine.query(one)));
     });
     next = outside;
-    return answers;
+    return responses;
   };
   let factory;
   const create = () => ((caller = 'createStateMachine'), factory());
@@ -172,13 +172,13 @@ const program = String.raw`
       if (isWanted || at === replayed.length - 1) snapshots[at] = snapshotOf(machine);
       return result;
     });
-    if (movedMs === 0) return runs.push({ movedMs, results, snapshots, answers: ask(machine) });
+    if (movedMs === 0) return runs.push({ movedMs, results, snapshots, responses: ask(machine) });
     const other = create();
     const restored = call('restore', () => {
       other.restore(Buffer.from(snapshots.at(-1)), replayed.at(-1).version || undefined);
       return snapshotOf(other);
     });
-    return runs.push({ movedMs, results, snapshots, answers: [], restored });
+    return runs.push({ movedMs, results, snapshots, responses: [], restored });
   };
 
   const idle = [];

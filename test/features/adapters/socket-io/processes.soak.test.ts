@@ -13,7 +13,7 @@ import { hangMs } from '../../../support/hang.ts';
 import { until } from '../../../support/until.ts';
 import { numbers, type Visitor, visit } from './sites.ts';
 
-const program = fileURLToPath(new URL('fixtures/server.js', import.meta.url));
+const program = fileURLToPath(new URL('fixtures/server.ts', import.meta.url));
 const etcd = etcdOfFile(quickEtcd);
 
 async function start(t: ExecutionContext, place: string, name: string) {

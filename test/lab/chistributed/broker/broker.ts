@@ -45,9 +45,7 @@ interface Hearing {
   readonly reject: (error: Error) => void;
 }
 
-const executable = fileURLToPath(
-  new URL('../../../../../lib/src/cli/balsa-node.js', import.meta.url),
-);
+const executable = fileURLToPath(new URL('../../../../lib/src/cli/balsa-node.js', import.meta.url));
 const helloFirstMs = 250;
 const helloAgainMs = 250;
 

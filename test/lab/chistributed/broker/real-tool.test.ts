@@ -17,13 +17,10 @@ import { hangMs } from '../../../support/hang.ts';
 const source = process.env['CHISTRIBUTED_SRC'];
 const python = process.env['CHISTRIBUTED_PYTHON'] ?? 'python3';
 
-// This file runs from dist/test/lab/chistributed/broker.
 const driver = fileURLToPath(
-  new URL('../../../../../test/lab/chistributed/broker/fixtures/drive.py', import.meta.url),
+  new URL('../../../../test/lab/chistributed/broker/fixtures/drive.py', import.meta.url),
 );
-const executable = fileURLToPath(
-  new URL('../../../../../lib/src/cli/balsa-node.js', import.meta.url),
-);
+const executable = fileURLToPath(new URL('../../../../lib/src/cli/balsa-node.js', import.meta.url));
 
 const title = 'the original chistributed can start, query, isolate and restart balsa nodes @slow';
 

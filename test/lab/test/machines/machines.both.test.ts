@@ -17,7 +17,7 @@ let copies = 0;
 /** Each call has its own copy of the module. */
 function machinesOf(name: string) {
   copies += 1;
-  return { table: new URL(`fixtures/tables.js?table=${name}&copy=${copies}`, import.meta.url) };
+  return { table: new URL(`fixtures/tables.ts?table=${name}&copy=${copies}`, import.meta.url) };
 }
 
 /** Submits some commands and a query, and ignores their results and errors. */

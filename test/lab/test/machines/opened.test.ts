@@ -6,7 +6,7 @@ import test from 'ava';
 import { createCluster, openStore } from '../../../../src/index.ts';
 import { byHand, failureOf } from '../programs.ts';
 
-const tableOf = (name: string) => new URL(`fixtures/tables.js?table=${name}`, import.meta.url);
+const tableOf = (name: string) => new URL(`fixtures/tables.ts?table=${name}`, import.meta.url);
 
 test('a state machine passed to openStore() works without being passed to simulate() as well', async (t) => {
   const seen: unknown[] = [];

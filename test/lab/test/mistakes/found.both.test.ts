@@ -14,7 +14,7 @@ test.serial('the blind-retry example fails, and its corrected version passes @sl
 });
 
 test.serial('examples/mistakes/README.md has a table row for each example', (t) => {
-  const page = new URL('../../../../../examples/mistakes/README.md', import.meta.url);
+  const page = new URL('../../../../examples/mistakes/README.md', import.meta.url);
 
   const rows = readFileSync(page, 'utf8').matchAll(/^\| \[([\w-]+)\]/gm);
 

@@ -2,7 +2,7 @@
  * Compares how many seeds two builds of `simulate` need to find the wrong programs, and how much
  * CPU time a seed of the correct programs takes. Run `npm run build` in both checkouts, and then:
  *
- *     node dist/test/lab/test/pairs/compare.js [OTHER_CHECKOUT] [--only REGEXP]
+ *     node test/lab/test/pairs/compare.ts [OTHER_CHECKOUT] [--only REGEXP]
  *       [--limit 200] [--correct-seeds 50] [--verbose]
  *
  * `--limit` caps the seeds of a wrong program, and a program that is missed counts as that many.
@@ -28,7 +28,7 @@ const { values, positionals } = parseArgs({
 const [limit, correctSeeds] = [values.limit, values['correct-seeds']].map(Number);
 
 async function start(label: string, folder: string) {
-  const child = fork(new URL('./fixtures/measure.js', import.meta.url), [folder]);
+  const child = fork(new URL('./fixtures/measure.ts', import.meta.url), [folder]);
   child.on('exit', (code) => code === 0 || process.exit(1));
   await once(child, 'message');
   return { label, child, needed: [], found: 0, accused: 0, cpuMs: 0, seeds: 0 };
@@ -78,7 +78,7 @@ function summaryOf({ label, needed, found, accused, cpuMs, seeds }): string {
 const printRow = (cells: string[], name: string) =>
   console.log(`${cells.map((cell) => cell.padStart(14)).join('')}  ${name}`);
 
-const builds = [await start('this', resolve(import.meta.dirname, '../../../../..'))];
+const builds = [await start('this', resolve(import.meta.dirname, '../../../..'))];
 if (positionals[0]) builds.push(await start('other', resolve(positionals[0])));
 
 const heads = ['seeds', 'ms/seed'].flatMap((unit) => builds.map(({ label }) => `${label} ${unit}`));

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { onEach, type Pair } from './pair.ts';
 
-const fixture = (name: string) => new URL(`./fixtures/${name}.js`, import.meta.url);
+const fixture = (name: string) => new URL(`./fixtures/${name}.ts`, import.meta.url);
 
 const submit = async (store, command) => (await store.machine('shop').submit(command)).result;
 

@@ -20,7 +20,7 @@ import { runFile } from './recipe-code.ts';
 
 const program = `
 import { createServer } from 'node:http';
-import { openStore } from '${new URL('../../../../src/index.js', import.meta.url)}';
+import { openStore } from '${new URL('../../../../src/index.ts', import.meta.url)}';
 import streamEvents from './events.mjs';
 
 const store = await openStore('./data', { shared: true, retry: true });

@@ -39,7 +39,7 @@ export const roundSize = 8;
 export const lifelongWatch = 'watch';
 
 export function withMachine(orders: Pick<Orders, 'options' | 'hasMachine'>): ClusterOptions {
-  const machines = { tally: new URL('../fixtures/tally-machine.js', import.meta.url) };
+  const machines = { tally: new URL('../fixtures/tally-machine.ts', import.meta.url) };
   return { ...orders.options, ...(orders.hasMachine && { machines }) };
 }
 

@@ -36,7 +36,7 @@ export interface Freeze {
 
 /** Far more than any step needs on a busy machine. */
 const waitMsMax = 90_000;
-const program = new URL('../fixtures/chaos-process.js', import.meta.url);
+const program = new URL('../fixtures/chaos-process.ts', import.meta.url);
 
 export class Processes {
   /** The freezes after which the host was resumed. */
