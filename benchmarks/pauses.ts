@@ -120,14 +120,13 @@ class StepTimes {
     const beganMs = systemClock.nowMs();
     const result = work();
     const tookMs = systemClock.nowMs() - beganMs;
-    const rounds = this.#kinds.get(name) ?? [];
+    const rounds = this.#kinds.getOrInsert(name, []);
     const { count, sumMs, longestMs } = rounds[this.round] ?? { count: 0, sumMs: 0, longestMs: 0 };
     rounds[this.round] = {
       count: count + 1,
       sumMs: sumMs + tookMs,
       longestMs: Math.max(longestMs, tookMs),
     };
-    this.#kinds.set(name, rounds);
     return result;
   }
 

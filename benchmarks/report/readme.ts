@@ -67,7 +67,7 @@ export function withSpeeds(readme: string, page: string): string {
     const figure = cellOf(section, row, head);
     isComplete &&= figure !== '';
     const machine = /^Measured at .*?: (.*?Node\.js v[\w.-]+\.)(?: |$)/m.exec(section)?.[1] ?? '';
-    machines.set(machine, (machines.get(machine) ?? new Set<string>()).add(subjects[name] ?? name));
+    machines.getOrInsert(machine, new Set()).add(subjects[name] ?? name);
     return figure;
   });
   if (!isComplete) return readme;

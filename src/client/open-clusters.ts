@@ -235,7 +235,7 @@ class OpenClusters {
 
   #handleAnnouncement(clusters: readonly OpenCluster[]): void {
     for (const cluster of clusters) {
-      if (!this.#known.has(keyOf(cluster))) this.#known.set(keyOf(cluster), { ...cluster });
+      this.#known.getOrInsert(keyOf(cluster), { ...cluster });
     }
     const isOurs = ({ port }: OpenCluster): boolean => port.guest.threadId === threadId;
     if (clusters.length === 0 && [...this.#known.values()].some(isOurs)) this.#broadcast();

@@ -53,8 +53,7 @@ export class NewestRevision implements Disposable {
    */
   static of(addresses: readonly string[], all: Map<string, NewestRevision>): NewestRevision {
     const name = addresses.toSorted().join();
-    const newest = all.get(name) ?? new NewestRevision(name, all);
-    all.set(name, newest);
+    const newest = all.getOrInsertComputed(name, () => new NewestRevision(name, all));
     newest.#users += 1;
     return newest;
   }

@@ -91,7 +91,7 @@ export function linksIn(participants: Participants): Option<Coverage> {
               'destination must differ.',
           );
         }
-        destinations.set(source, (destinations.get(source) ?? new Set<string>()).add(destination));
+        destinations.getOrInsertComputed(source, () => new Set()).add(destination);
       }
       return { destinations };
     },

@@ -136,9 +136,7 @@ export class LinkTable {
       cut: undefined,
       revision: -1,
     };
-    const links = this.state.links.get(source);
-    if (links === undefined) this.state.links.set(source, new Map([[destination, link]]));
-    else links.set(destination, link);
+    this.state.links.getOrInsertComputed(source, () => new Map()).set(destination, link);
     return link;
   }
 

@@ -242,8 +242,7 @@ export class LinkSet {
 
   #addOne(link: Link): void {
     if (link.source === link.destination || this.has(link)) return;
-    const known = this.#destinations.get(link.source) ?? new Set<string>();
-    this.#destinations.set(link.source, known.add(link.destination));
+    this.#destinations.getOrInsertComputed(link.source, () => new Set()).add(link.destination);
     this.links.push(link);
   }
 }

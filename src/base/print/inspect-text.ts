@@ -213,9 +213,7 @@ class Walk {
    * Returns an object's keys. They are cached, because the same object may be reached many times.
    */
   #keysOf(value: object): Keys {
-    const keys = this.#keys.get(value) ?? keysOf(value);
-    this.#keys.set(value, keys);
-    return keys;
+    return this.#keys.getOrInsertComputed(value, keysOf);
   }
 
   #isFull(): boolean {

@@ -76,10 +76,9 @@ class JsonPrinter {
   }
 
   #namesOf(object: Record<string, unknown>): string[] {
-    const names =
-      this.#names.get(object) ?? Object.keys(object).filter((name) => !isLeftOut(object[name]));
-    this.#names.set(object, names);
-    return names;
+    return this.#names.getOrInsertComputed(object, () =>
+      Object.keys(object).filter((name) => !isLeftOut(object[name])),
+    );
   }
 }
 

@@ -180,8 +180,8 @@ export class EventHub<E extends TaggedEvent> implements EventSource<E> {
 
   #add(key: string | symbol, subscriber: Subscriber<E>): Disposable {
     if (this.#closed) return { [Symbol.dispose]: () => {} };
-    const subscribers = this.#subscribers.get(key) ?? new Set();
-    this.#subscribers.set(key, subscribers.add(subscriber));
+    const subscribers = this.#subscribers.getOrInsertComputed(key, () => new Set());
+    subscribers.add(subscriber);
     return {
       [Symbol.dispose]: () => {
         subscribers.delete(subscriber);

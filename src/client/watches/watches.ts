@@ -136,8 +136,10 @@ export class ClientWatches implements Background {
     for (const signal of signals) signal.throwIfAborted();
     const { watchesMax } = this.#parts.requests.limits;
     if (this.#watches.size >= watchesMax) throw tooManyWatches(watchesMax);
-    const table = this.#tables.get(pin) ?? new WatchTable(this.#tableParts, pin);
-    this.#tables.set(pin, table);
+    const table = this.#tables.getOrInsertComputed(
+      pin,
+      () => new WatchTable(this.#tableParts, pin),
+    );
     const watch = new ClientWatch({
       id: 0,
       since: since ?? this.newestRevision,

@@ -72,7 +72,7 @@ export function clustersIn(survey: Survey): FoundCluster[] {
   const families = new Map<string, Finding[]>();
   for (const seed of seeds) {
     const key = formatNodeList(namesOf(seed));
-    families.set(key, [...(families.get(key) ?? []), seed]);
+    families.getOrInsert(key, []).push(seed);
   }
   const all = Array.from(families.values(), (family) => {
     const [first] = [...nodesOfMainCluster(family.filter(hasIdentity)), ...family];

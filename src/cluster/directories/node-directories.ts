@@ -216,8 +216,9 @@ export class NodeDirectories {
     rejectNewerFiles(readOnlyFileSystem, [directory]);
     const admit = (): Promise<void> => inSteps((fs) => this.#admission.admitAgain(fs, nodeId));
     // Share an attempt in progress, because two concurrent ones would lock each other out.
-    const retry = this.#retries.get(nodeId) ?? this.#claims.take(nodeId, directory).then(admit);
-    this.#retries.set(nodeId, retry);
+    const retry = this.#retries.getOrInsertComputed(nodeId, () =>
+      this.#claims.take(nodeId, directory).then(admit),
+    );
     await retry.finally(() => this.#retries.delete(nodeId));
   }
 

@@ -96,11 +96,8 @@ export function surveyOf(
   const given = Object.fromEntries(valid.map(([id, path]) => [id, resolve(path)]));
   const root = isPerNode ? commonParentOf(given) : resolve(dataDir);
   const findings = new Map<string, Finding>();
-  const read = (directory: string): Finding => {
-    const finding = findings.get(directory) ?? findingAt(fs, directory);
-    findings.set(directory, finding);
-    return finding;
-  };
+  const read = (directory: string): Finding =>
+    findings.getOrInsertComputed(directory, () => findingAt(fs, directory));
   if (root !== undefined) for (const name of read(root).names) read(join(root, name));
   for (const directory of [...Object.values(given), ...more]) read(directory);
   const bases = [root ?? [], Object.values(given)[0] ?? []].flat();

@@ -63,8 +63,7 @@ async function areLeasesRevoked(
   if (leader === undefined || nodes.some((node) => node.commitIndex > leader.lastApplied)) {
     return false;
   }
-  const logEnd = logEnds.get(leader.currentTerm) ?? leader.lastLogIndex;
-  logEnds.set(leader.currentTerm, logEnd);
+  const logEnd = logEnds.getOrInsert(leader.currentTerm, leader.lastLogIndex);
   if (leader.lastApplied < logEnd) return false;
   try {
     const child = assembly.supervisor.child(leader.id);

@@ -166,8 +166,9 @@ export class RunningChange {
    * unable to serve for a while.
    */
   #hasApplied(id: NodeId, { leaderId }: LeaderView): boolean {
-    const index = this.#indexesToApply.get(id) ?? this.#connection.appliedBy(leaderId);
-    this.#indexesToApply.set(id, index);
+    const index = this.#indexesToApply.getOrInsertComputed(id, () =>
+      this.#connection.appliedBy(leaderId),
+    );
     return this.#connection.appliedBy(id) >= index;
   }
 

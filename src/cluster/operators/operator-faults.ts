@@ -103,11 +103,9 @@ export class OperatorFaults {
 
   async #restart(node: NodeId): Promise<undefined> {
     for (const affected of [this.#paused, this.#crashed, this.#disks]) affected.delete(node);
-    const restart =
-      this.#restarts.get(node) ??
-      this.#apply({ kind: 'restart', node }).finally(() => this.#restarts.delete(node));
-    this.#restarts.set(node, restart);
-    await restart;
+    await this.#restarts.getOrInsertComputed(node, () =>
+      this.#apply({ kind: 'restart', node }).finally(() => this.#restarts.delete(node)),
+    );
   }
 
   /** Ends this operator's slow motion, network faults and pauses. */

@@ -53,8 +53,7 @@ export class WatchFilter {
       if (type === 0) continue;
       if (wasLock) locks.add(event);
       else if (likeLeaseId.test(partsOf(kv.key).last)) {
-        const deletes = doubtful.get(kv.modRevision) ?? new Map<string, Event>();
-        doubtful.set(kv.modRevision, deletes.set(nameOf(kv.key), event));
+        doubtful.getOrInsertComputed(kv.modRevision, () => new Map()).set(nameOf(kv.key), event);
       }
     }
     const semaphore = new Semaphore(this.#limits.filterReadsMax);

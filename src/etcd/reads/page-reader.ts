@@ -157,8 +157,10 @@ export class PageReader {
   ): Promise<Received<'RangeResponse'>> {
     // A count has no order, and `ReverseReader` would count only the last piece of the range.
     if (!isReverse || request.countOnly) return this.#connection.call('range', request, call);
-    const reader = this.#reverseReaders.get(call) ?? new ReverseReader(this.#connection);
-    this.#reverseReaders.set(call, reader);
+    const reader = this.#reverseReaders.getOrInsertComputed(
+      call,
+      () => new ReverseReader(this.#connection),
+    );
     return reader.read(request, call, fitting);
   }
 

@@ -29,8 +29,7 @@ const versions = new Map<Framework, string | undefined>();
  * found, as may happen in a bundled application.
  */
 export function checkFramework(name: Framework): void {
-  if (!versions.has(name)) versions.set(name, installedVersionOf(name));
-  const version = versions.get(name) ?? '';
+  const version = versions.getOrInsertComputed(name, installedVersionOf) ?? '';
   const major = Number.parseInt(version, 10);
   const { min, max } = frameworkMajors[name];
   if (major < min || major > max) throw unsupportedVersionError(name, version);

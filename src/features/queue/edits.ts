@@ -156,9 +156,9 @@ function writeWithin(
     writer.flush();
     return true;
   };
-  const last = lastEditsByTransaction.get(tx) ?? new Map<string, Promise<unknown>>();
+  const last = lastEditsByTransaction.getOrInsertComputed(tx, () => new Map());
   const done = last.get(jobStore.prefix + id)?.then(run, run) ?? run();
-  lastEditsByTransaction.set(tx, last.set(jobStore.prefix + id, done));
+  last.set(jobStore.prefix + id, done);
   return done;
 }
 

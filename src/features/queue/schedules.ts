@@ -142,8 +142,9 @@ export async function fireSchedules(
     const { record } = schedule;
     try {
       const name = `${record.nextAt} ${record.timeZone} ${record.cron}`;
-      const nextAt = known.get(name) ?? nextAfter(record, Math.max(record.nextAt, mergedMs));
-      known.set(name, nextAt);
+      const nextAt = known.getOrInsertComputed(name, () =>
+        nextAfter(record, Math.max(record.nextAt, mergedMs)),
+      );
       const bytes = 2 * jobStore.records.sizeOf(record) + recordOverheadBytes;
       const operations = record.body.keepMs ? 3 : 2;
       if (!capacity?.take(operations, bytes)) {

@@ -126,10 +126,8 @@ export class JobWriter {
    * so share the keys of their counters and change marker.
    */
   static within(tx: Transaction, jobStore: JobStore): JobWriter {
-    const writers = writersByTransaction.get(tx) ?? new Map<string, JobWriter>();
-    const writer = writers.get(jobStore.prefix) ?? new JobWriter(jobStore, tx, true);
-    writersByTransaction.set(tx, writers.set(jobStore.prefix, writer));
-    return writer;
+    const writers = writersByTransaction.getOrInsertComputed(tx, () => new Map());
+    return writers.getOrInsertComputed(jobStore.prefix, () => new JobWriter(jobStore, tx, true));
   }
 
   /**

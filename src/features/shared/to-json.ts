@@ -98,8 +98,7 @@ class Copier {
     this.#checkSize(0);
     const toJSON = isObject(part) && customToJsonOf(part);
     if (!toJSON) return this.#copy(part);
-    const results = this.#results.get(part) ?? new Map<string, unknown>();
-    this.#results.set(part, results);
+    const results = this.#results.getOrInsertComputed(part, () => new Map());
     if (!results.has(key)) results.set(key, toJSON.call(part, key));
     this.#resultDepth += 1;
     const copy = this.#copy(results.get(key));

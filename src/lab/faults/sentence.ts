@@ -141,9 +141,7 @@ function groupsOf(links: readonly Link[]): Group[] {
   for (const end of ends) {
     const leading = links.filter(({ destination }) => destination === end);
     const others = leading.map(({ source }) => source).sort(inOrder);
-    const group = groups.get(others.join(' ')) ?? { ends: [], others };
-    group.ends.push(end);
-    groups.set(others.join(' '), group);
+    groups.getOrInsert(others.join(' '), { ends: [], others }).ends.push(end);
   }
   return [...groups.values()].sort((one, other) => one.ends.length - other.ends.length);
 }

@@ -25,12 +25,10 @@ let named = 0;
 
 /** Returns a unique name for a network fault. The same fault object always gets the same name. */
 export function nameOfFault(fault: LiveFault): string {
-  const known = names.get(fault);
-  if (known !== undefined) return known;
-  named += 1;
-  const name = `${fault.name} ${named}`;
-  names.set(fault, name);
-  return name;
+  return names.getOrInsertComputed(fault, () => {
+    named += 1;
+    return `${fault.name} ${named}`;
+  });
 }
 
 /** Returns the active faults by name, such as `isolate 3` (network) or `pause n2` (node). */

@@ -88,8 +88,7 @@ export class SteadyLoad implements Disposable {
     this.#stageBeganMs = nowMs;
     this.#stage = undefined;
     if (name === undefined) return;
-    this.#stage = this.#stages.get(name) ?? new Stage();
-    this.#stages.set(name, this.#stage);
+    this.#stage = this.#stages.getOrInsertComputed(name, () => new Stage());
   }
 
   /** Returns the statistics of a stage that has ended. */

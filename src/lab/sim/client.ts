@@ -300,7 +300,5 @@ let worlds = 0;
  * same one, and a lock that one world leaves held must not affect the next.
  */
 function storeIdOf(world: object): string {
-  const id = storeIds.get(world) ?? `world ${worlds++}`;
-  storeIds.set(world, id);
-  return id;
+  return storeIds.getOrInsertComputed(world, () => `world ${worlds++}`);
 }

@@ -54,8 +54,7 @@ export class Coverage {
   /** Counts a call, and returns the function that counts its outcome. */
   countCall({ kind, subject }: InjectionPoint, call: BegunCall): CountOutcome {
     const isTest = Object(subject).isTest;
-    const row = this.#byKind.get(kind) ?? this.#rowOf(call, isTest);
-    this.#byKind.set(kind, row);
+    const row = this.#byKind.getOrInsertComputed(kind, () => this.#rowOf(call, isTest));
     // One call of a queue or a cache may take several requests.
     if (Object(subject).origin !== 'later') row.count += 1;
     return ({ outcome }, by) => {
@@ -76,9 +75,12 @@ export class Coverage {
     const { line } = (call.outer ?? call).site;
     const text = printable(labelOf(call));
     const key = `${text} ${line}`;
-    const row = rows.get(key) ?? { call: text, ...(line && { line }), count: 0, outcomes: {} };
-    rows.set(key, row);
-    return row;
+    return rows.getOrInsertComputed(key, () => ({
+      call: text,
+      ...(line && { line }),
+      count: 0,
+      outcomes: {},
+    }));
   }
 }
 

@@ -115,8 +115,7 @@ export function simClusterOf(bed: TestBed, log: FaultLog): SimCluster {
     const { store, settings } = openSimulated(bed, thread, options, target);
     const { cluster, etcd } = settings;
     if (etcd) return store;
-    const own = extenders.get(cluster) ?? extenderOf(bed, cluster, log);
-    extenders.set(cluster, own);
+    const own = extenders.getOrInsertComputed(cluster, () => extenderOf(bed, cluster, log));
     return own(store);
   };
   return extend(trackedStore(bed, bed.test));

@@ -160,8 +160,9 @@ export class SimThread extends SimClient implements SimulationContext {
   /** Returns the thread's store with these settings, and creates a client for it if necessary. */
   storeWith(settings: StoreSettings): EmbeddedClient {
     const key = clientKey(settings);
-    const client = this.#clients.get(key) ?? this.#host.addClient(this, settings);
-    this.#clients.set(key, client);
+    const client = this.#clients.getOrInsertComputed(key, () =>
+      this.#host.addClient(this, settings),
+    );
     return client.store;
   }
 

@@ -37,8 +37,8 @@ export class DigestTally {
 
   /** Records a node's digest, and compares all digests reported for that index. */
   add(nodeId: NodeId, { index, digest }: DigestReport, configuration: Configuration): Comparison {
-    const digests = this.#digests.get(index) ?? new Map<NodeId, string>();
-    this.#digests.set(index, digests.set(nodeId, digest));
+    const digests = this.#digests.getOrInsertComputed(index, () => new Map());
+    digests.set(nodeId, digest);
     if (this.#digests.size > indexesMax) this.#digests.delete(Math.min(...this.#digests.keys()));
     const nodes = [...digests.keys()];
     const states = [...new Set(digests.values())];

@@ -52,7 +52,7 @@ export class WatchIndex<T extends Watched> {
     const hash = hashOfString(start);
     const keys = this.#keys[hash % shards] ?? new Map<number, Set<T>>();
     this.#keys[hash % shards] = keys;
-    keys.set(hash, (keys.get(hash) ?? new Set<T>()).add(watch));
+    keys.getOrInsertComputed(hash, () => new Set()).add(watch);
     this.#keyCount += 1;
   }
 

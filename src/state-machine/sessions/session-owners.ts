@@ -34,7 +34,7 @@ export class SessionOwners {
   add(session: Session, owner: string): void {
     if (owner === '' || session.owner !== '') return;
     session.owner = owner;
-    this.#sessions.set(owner, (this.#sessions.get(owner) ?? new Set<Session>()).add(session));
+    this.#sessions.getOrInsertComputed(owner, () => new Set()).add(session);
   }
 
   /** Has the leader monitor the session's owner. Called when the session has large responses. */

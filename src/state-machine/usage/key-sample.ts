@@ -51,10 +51,9 @@ export function sampleKeys(
   for (const [index, { at, group, bytes }] of probes.entries()) {
     if (bytes === 0) continue;
     const keys = ((probes[index + 1]?.at ?? at + 1) - (probes[index - 1]?.at ?? at - 1)) / 2;
-    const count = groups.get(group) ?? { keys: 0, bytes: 0 };
+    const count = groups.getOrInsert(group, { keys: 0, bytes: 0 });
     count.keys += keys;
     count.bytes += keys * bytes;
-    groups.set(group, count);
   }
 }
 

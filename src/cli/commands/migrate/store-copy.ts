@@ -303,8 +303,8 @@ class BatchWriter {
       this.#timesLeft.clear();
       this.#timesFromMs = systemClock.nowMs();
     }
-    const known = this.#timesLeft.get(leaseId) ?? this.#source.timeLeftOf(leaseId);
-    this.#timesLeft.set(leaseId, known);
-    return await known;
+    return await this.#timesLeft.getOrInsertComputed(leaseId, () =>
+      this.#source.timeLeftOf(leaseId),
+    );
   }
 }

@@ -71,12 +71,10 @@ export class Placement {
     if (bytesMax === undefined) return undefined;
     return new CachedEntries(plain, call, (name) => {
       const store = this.opened.store as Store;
-      const opened = this.#caches.get(name) ?? {
+      return this.#caches.getOrInsertComputed(name, () => ({
         cache: new StoreCache(store, name, { bytesMax, timeoutMs }),
         scan: new CacheScan(store, name),
-      };
-      this.#caches.set(name, opened);
-      return opened;
+      }));
     });
   }
 

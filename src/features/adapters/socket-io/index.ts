@@ -53,9 +53,10 @@ export function createAdapter(
   function adapterOf(namespace: object): Adapter {
     const nsp = namespace as Namespace;
     const adapter = new StoreAdapter(nsp, (id) => {
-      const member = members.get(nsp.server) ?? new Member(id, nsp.server, opening, checked);
-      members.set(nsp.server, member);
-      return member;
+      return members.getOrInsertComputed(
+        nsp.server,
+        () => new Member(id, nsp.server, opening, checked),
+      );
     });
     // `io.adapter()` does not close the adapter that it replaces, so close it here.
     if (nsp.adapter instanceof StoreAdapter) void nsp.adapter.close();

@@ -204,8 +204,7 @@ export class Reader {
 
   /** Gives up on any frames up to `serial` that have not arrived, and reports the loss. */
   #skipTo(id: string, serial: number): Sender {
-    const sender = this.#senders.get(id) ?? { serial: 0, inbox: new Inbox() };
-    this.#senders.set(id, sender);
+    const sender = this.#senders.getOrInsertComputed(id, () => ({ serial: 0, inbox: new Inbox() }));
     if (serial <= sender.serial) return sender;
     sender.serial = serial;
     sender.inbox.discardPartial();

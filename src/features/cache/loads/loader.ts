@@ -339,9 +339,9 @@ export class Loader {
       }
       return 'running';
     };
-    const polling = this.#polls.get(token) ?? poll().finally(() => this.#polls.delete(token));
-    this.#polls.set(token, polling);
-    return polling;
+    return this.#polls.getOrInsertComputed(token, () =>
+      poll().finally(() => this.#polls.delete(token)),
+    );
   }
 }
 

@@ -30,9 +30,7 @@ export class NumberedKeys {
   /** Returns the numbers of the keys in a range. Results are cached. */
   spanOf(range: SeenRange): KeyNumbers {
     const name = JSON.stringify(range);
-    const known = this.#spans.get(name) ?? this.#find(range);
-    this.#spans.set(name, known);
-    return known;
+    return this.#spans.getOrInsertComputed(name, () => this.#find(range));
   }
 
   #find({ prefix, gt, gte, lt, lte }: SeenRange): KeyNumbers {

@@ -152,8 +152,7 @@ export class ClusterHistory {
   /** Records a vote, and checks that the node has not voted for another candidate in that term. */
   vote(nodeId: string, candidate: string, term: number): void {
     const key = `${term} ${nodeId}`;
-    const known = this.#votes.get(key) ?? candidate;
-    this.#votes.set(key, known);
+    const known = this.#votes.getOrInsert(key, candidate);
     if (known !== candidate) {
       this.#report(
         'one vote per term',
@@ -172,8 +171,7 @@ export class ClusterHistory {
    * the same one (State Machine Safety).
    */
   apply(nodeId: string, index: number, digest: string): void {
-    const known = this.#states.get(index) ?? digest;
-    this.#states.set(index, known);
+    const known = this.#states.getOrInsert(index, digest);
     if (known !== digest) {
       const text =
         `After applying entry ${index}, ${nodeId} had the ` +

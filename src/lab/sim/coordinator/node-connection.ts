@@ -82,8 +82,7 @@ export class NodeConnection {
   ): Promise<T> {
     const thread = this.#thread;
     return new Promise((resolve, reject) => {
-      const queue = this.#queues.get(node) ?? [];
-      this.#queues.set(node, queue);
+      const queue = this.#queues.getOrInsert(node, []);
       queue.push(() => {
         try {
           if (node.booted === undefined || node.incarnation !== incarnation)

@@ -170,9 +170,7 @@ function releaseMemory(buffers: MemoryStorageBuffers): void {
     entriesMax: buffers.entriesMax,
     snapshotBytesMax: buffers.snapshots[0].maxByteLength,
   });
-  const list = bufferPool.get(key);
-  if (list === undefined) bufferPool.set(key, [buffers]);
-  else list.push(buffers);
+  bufferPool.getOrInsert(key, []).push(buffers);
 }
 
 function keyOf({ logBytesMax, entryBytesMax, entriesMax, snapshotBytesMax }: DiskSizes): string {

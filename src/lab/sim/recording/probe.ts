@@ -101,9 +101,7 @@ export class Probe {
       ...describeFrame(frame, from, to),
       until: null,
     } as const;
-    const others = this.#inFlight.get(name);
-    if (others === undefined) this.#inFlight.set(name, [event]);
-    else others.push(event);
+    this.#inFlight.getOrInsert(name, []).push(event);
   }
 
   arrived(at: number, name: unknown): void {

@@ -198,8 +198,8 @@ export class Features {
     const bed = this.#bed;
     const outer: OuterCall = { method, site, feature: feature.name };
     const running: Running = { feature, outer };
-    const outerCalls = this.#outerCalls.get(thread) ?? new Set();
-    this.#outerCalls.set(thread, outerCalls.add(outer));
+    const outerCalls = this.#outerCalls.getOrInsertComputed(thread, () => new Set());
+    outerCalls.add(outer);
     const result = this.#within(running, run);
     const { steps } = running;
     const [client, begunAt] = [thread.id, thread.nowMs()];

@@ -85,8 +85,7 @@ export class ForgottenWork {
   watch<T>(thread: Process, site: CallSite, result: Promise<T>, call?: Call): Promise<T> {
     if (call && featureOf(call)) return result;
     const id = idOf({ thread, site });
-    const firstUse = this.#firstUses.get(id) ?? thread.timersFired;
-    this.#firstUses.set(id, firstUse);
+    const firstUse = this.#firstUses.getOrInsert(id, thread.timersFired);
     const [begunAtMs, isRepeated] = [this.#world.time.nowMs(), firstUse < thread.timersFired];
     const work: Work = { thread, call, site, begunAtMs, isRepeated, hasFailed: false };
     this.#inquiry?.late.push(work);
@@ -163,9 +162,8 @@ export class ForgottenWork {
     const causes = found();
     const forgotten = suspects.filter((work) => causes.some(({ cause }) => cause === work));
     if (forgotten.length > 0) return forgottenError(forgotten);
-    const known = cleared.get(simulation) ?? new Set();
+    const known = cleared.getOrInsert(simulation, new Set());
     for (const work of suspects) known.add(idOf(work));
-    cleared.set(simulation, known);
     return undefined;
   }
 

@@ -66,8 +66,7 @@ export class InjectionPoints {
    */
   kindOf(call: BegunCall): string {
     const place = `${call.method} ${call.site.id} ${call.outer?.site.id ?? ''}`;
-    const forms = this.#forms.get(place) ?? new Set();
-    this.#forms.set(place, forms);
+    const forms = this.#forms.getOrInsertComputed(place, () => new Set());
     const options = Object.keys(Object(argumentOf(call, 'options')));
     const form = `${keyPrefixOf(call)} ${options.join()}`;
     if (forms.size < formsMax) forms.add(form);

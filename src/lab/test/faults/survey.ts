@@ -37,8 +37,7 @@ export class Survey {
   add(point: InjectionPoint): void {
     const { subject, client } = point;
     if (typeof subject !== 'string' && !subject.isTest) this.clients.add(client);
-    const kind = this.kinds.get(point.kind) ?? { examples: [] };
-    this.kinds.set(point.kind, kind);
+    const kind = this.kinds.getOrInsert(point.kind, { examples: [] });
     const last = kind.examples.at(-1);
     if (last !== undefined && !isKept(last.rank)) kind.examples.pop();
     kind.examples.push(point);
@@ -57,8 +56,10 @@ export class Survey {
     this.hasClaims ||= acquires;
     this.hasStaleReads ||= isStale;
     for (const group of isTest ? [] : groups) {
-      const users = this.#users.get(group) ?? { readers: new Set(), writers: new Set() };
-      this.#users.set(group, users);
+      const users = this.#users.getOrInsertComputed(group, () => ({
+        readers: new Set(),
+        writers: new Set(),
+      }));
       (writes ? users.writers : users.readers).add(client);
     }
   }

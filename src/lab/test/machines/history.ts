@@ -118,8 +118,7 @@ export class MachineHistory {
     const found = tryOrUndefined(() => withRandom(this.random, snapshot));
     const hasRestored = this.#restoredNodes.has(nodeId);
     if (found === undefined) return !hasRestored;
-    const known = this.#snapshots.get(index) ?? {};
-    this.#snapshots.set(index, known);
+    const known = this.#snapshots.getOrInsert(index, {});
     const expected = known.replayed ?? known.restored ?? found;
     const mayReorder = hasRestored || known.replayed === undefined;
     known[hasRestored ? 'restored' : 'replayed'] ??= found;

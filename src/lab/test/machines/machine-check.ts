@@ -119,7 +119,7 @@ export class MachineCheck {
     this.#witness ??= tryOrUndefined(() => {
       const instance = new Instance(this.#makerFor(history));
       const snapshot = instance.snapshot();
-      if (!firstSnapshots.has(this.url)) firstSnapshots.set(this.url, snapshot);
+      firstSnapshots.getOrInsert(this.url, snapshot);
       return { instance, snapshot };
     });
   }

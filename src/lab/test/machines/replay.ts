@@ -133,7 +133,5 @@ export function queryText(encodedQuery: Buffer): string {
 }
 
 function argumentText(bytes: Buffer): string {
-  const text = texts.get(bytes) ?? valueText(decode(bytes));
-  texts.set(bytes, text);
-  return text;
+  return texts.getOrInsertComputed(bytes, () => valueText(decode(bytes)));
 }

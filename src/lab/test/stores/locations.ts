@@ -110,8 +110,7 @@ export class Locations {
     if (found)
       return found.isShared && found.thread !== thread ? { cluster: found.cluster } : found;
     if (name === undefined) return { cluster: this.#main };
-    const cluster = this.#awaited.get(name) ?? this.#take('lasting');
-    this.#awaited.set(name, cluster);
+    const cluster = this.#awaited.getOrInsertComputed(name, () => this.#take('lasting'));
     return { cluster };
   }
 

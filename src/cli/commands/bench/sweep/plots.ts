@@ -63,7 +63,7 @@ export function sweepCharts({ measured, varied }: SweepResult): Chart[] {
   const groups = new Map<string, MeasuredPoint[]>();
   for (const one of measured.toSorted((a, b) => xOf(a) - xOf(b))) {
     const label = labelOf(one.point, others);
-    groups.set(label, [...(groups.get(label) ?? []), one]);
+    groups.getOrInsert(label, []).push(one);
   }
   const steps = { x: axis, xOf, isLinearTime: name.endsWith('Ms') && axis.scale === 'linear' };
   const curve: XAxis = {
