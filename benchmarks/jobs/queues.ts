@@ -131,9 +131,8 @@ export class QueueDriver {
    * started.
    */
   hold(): Promise<void> {
-    const stopped = new Promise<void>((resolve) => {
-      this.#releaseHeldJob = resolve;
-    });
+    const { promise: stopped, resolve } = Promise.withResolvers<void>();
+    this.#releaseHeldJob = resolve;
     return new Promise((onStart) => {
       this.#worker = this.#backend.work(() => {
         onStart();

@@ -55,10 +55,7 @@ export function start(
   args: readonly string[],
   { preload, program = 'main', cwd, env = {}, user }: Preload = {},
 ): Running {
-  let finish: (ended: Ended) => void = () => {};
-  const ended = new Promise<Ended>((resolve) => {
-    finish = resolve;
-  });
+  const { promise: ended, resolve: finish } = Promise.withResolvers<Ended>();
   const fixture = new URL(`fixtures/${preload}.ts`, import.meta.url);
   const file =
     preload === undefined ? [pathOf(program)] : ['--import', fixture.href, modulesOf(program)];

@@ -68,7 +68,7 @@ export const noOwnPlatform: Rule = forbids(
 );
 
 export const noGlobalPromise: Rule = forbids(
-  /\binstanceof Promise\b|[=(]\s*await Promise\.allSettled\b|\bPromise\.resolve\(\)\.then\b/,
+  /\binstanceof Promise\b|[=(]\s*await Promise\.allSettled\b|\bPromise\.resolve\(\)\.then\b|(?<!`)\bPromise\.(try|withResolvers)\b/,
   'the host may have replaced Promise; use src/base/runtime/promises.ts',
 );
 

@@ -6,6 +6,7 @@
  */
 
 import { RaftError } from '../../base/errors.ts';
+import { withResolvers } from '../../base/runtime/promises.ts';
 import { CallDeadline } from '../../base/time/call-deadline.ts';
 import type { Clock } from '../../base/time/clock.ts';
 
@@ -38,20 +39,15 @@ export interface WaitSetup extends AskOptions {
 }
 
 export class Wait {
-  readonly promise: Promise<unknown>;
+  readonly #result = withResolvers<unknown>();
+  readonly promise: Promise<unknown> = this.#result.promise;
   readonly #setup: WaitSetup;
   readonly #deadline: CallDeadline;
-  #resolve: (value: unknown) => void = () => undefined;
-  #reject: (error: unknown) => void = () => undefined;
 
   /** Starts the wait. The signal must not already be aborted. */
   constructor(setup: WaitSetup) {
     const { clock, name, timeoutMs, signal } = setup;
     this.#setup = setup;
-    this.promise = new Promise((resolve, reject) => {
-      this.#resolve = resolve;
-      this.#reject = reject;
-    });
     const late = (): RaftError => {
       const details = { outcome: 'unknown', nodeId: name, timeoutMs: timeoutMs ?? 0 } as const;
       const message = `The request to ${name} timed out after ${timeoutMs} ms, but may still run.`;
@@ -63,12 +59,12 @@ export class Wait {
 
   resolve(value: unknown): void {
     this.#end();
-    this.#resolve(value);
+    this.#result.resolve(value);
   }
 
   reject(error: unknown): void {
     this.#end();
-    this.#reject(error);
+    this.#result.reject(error);
   }
 
   #end(): void {

@@ -15,6 +15,7 @@ import { MessageChannel } from 'node:worker_threads';
 import { isRaftError, packError, RaftError, unpackError } from '../../base/errors.ts';
 import type { Refable } from '../../base/runtime/keep-alive.ts';
 import { messageWithFlag } from '../../base/runtime/permission.ts';
+import { withResolvers } from '../../base/runtime/promises.ts';
 import { afterInput, type Clock } from '../../base/time/clock.ts';
 import type { IncarnationEnd, WorkerRecord } from '../actor.ts';
 import { type ControlCallOptions, ControlClient } from '../control.ts';
@@ -68,15 +69,8 @@ function startAtHost(
 ): Execution {
   const { port1, port2 } = new MessageChannel();
   let hasResponded = false;
-  let onEnd: (end: IncarnationEnd) => void;
-  const ended = new Promise<IncarnationEnd>((resolve) => {
-    onEnd = resolve;
-  });
-  const registration = host.begin(
-    { ...record, life: port2 },
-    (end) => onEnd(end),
-    spec.inheritance,
-  );
+  const { promise: ended, resolve: onEnd } = withResolvers<IncarnationEnd>();
+  const registration = host.begin({ ...record, life: port2 }, onEnd, spec.inheritance);
   port1.on('message', (message: IncarnationEnd | 'heard') => {
     hasResponded = true;
     if (message !== 'heard') onEnd(message);

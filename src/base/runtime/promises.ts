@@ -11,6 +11,14 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
   return typeof (value as PromiseLike<unknown> | undefined)?.then === 'function';
 }
 
+/** An async function returns a native promise, even if the global `Promise` has been replaced. */
+const NativePromise = (async () => {})().constructor as PromiseConstructor;
+
+/** Calls the native `Promise.withResolvers`, which bluebird does not have. */
+export function withResolvers<T = void>(): PromiseWithResolvers<T> {
+  return NativePromise.withResolvers<T>();
+}
+
 type Settled<Given> = { -readonly [At in keyof Given]: PromiseSettledResult<Awaited<Given[At]>> };
 
 /**

@@ -3,8 +3,10 @@
  * signal that tells it to stop. Each stream knows whether it is a TTY and whether to use colour,
  * and supports writing with backpressure.
  */
+
 import { fstatSync, writeFileSync } from 'node:fs';
 import pc from 'picocolors';
+import { withResolvers } from '../../base/runtime/promises.ts';
 
 type Colours = ReturnType<typeof pc.createColors>;
 
@@ -78,10 +80,8 @@ export function createOutput(
     },
     writeWithBackpressure: async (text, signal) => {
       signal.throwIfAborted();
-      let resume = (): void => {};
-      const written = new Promise<void>((resolve) => {
-        resume = resolve;
-      });
+      const { promise: written, resolve } = withResolvers();
+      const resume = (): void => resolve();
       if (stream.write(text, resume) !== false) return;
       signal.addEventListener('abort', resume);
       await written;

@@ -20,6 +20,7 @@
 
 import { failureOf } from '../../api/write-outcome.ts';
 import { RaftError, type Settled } from '../../base/errors.ts';
+import { withResolvers } from '../../base/runtime/promises.ts';
 import { CallDeadline, untilAborted } from '../../base/time/call-deadline.ts';
 import { cleanUp } from '../../base/time/clean-up.ts';
 import { timedOut, type WaitLimit } from '../../base/time/waiting.ts';
@@ -51,15 +52,11 @@ export class Coordinator {
    * Pending until `resume`, because other processes can request a change while the cluster is still
    * starting.
    */
-  #starting: Promise<void> | undefined;
-  #endStart: () => void = () => {};
+  #starting: PromiseWithResolvers<void> | undefined = withResolvers();
 
   constructor(host: ChangeHost) {
     this.#host = host;
     this.#connection = new LeaderConnection(host);
-    this.#starting = new Promise((resolve) => {
-      this.#endStart = resolve;
-    });
   }
 
   /**
@@ -67,8 +64,8 @@ export class Coordinator {
    * unfinished, and waits for that if a leader can be elected.
    */
   async resume(): Promise<void> {
+    this.#starting?.resolve();
     this.#starting = undefined;
-    this.#endStart();
     if (this.#host.list.isSettled) return;
     const settling = this.#settleLater();
     if (!this.#canElect()) return;
@@ -126,7 +123,7 @@ export class Coordinator {
     const { signal } = limit;
     try {
       signal.throwIfAborted();
-      if (this.#starting !== undefined) await untilAborted(this.#starting, signal);
+      if (this.#starting !== undefined) await untilAborted(this.#starting.promise, signal);
       if (!host.list.isSettled) await this.#waitForLast(this.#settleLater(), signal);
       plan = await makePlan(signal, copies);
       checkPlan(plan, host);

@@ -14,6 +14,7 @@
 import type { CheckedCall } from '../../api/call-options.ts';
 import type { Change } from '../../api/store.ts';
 import { isRaftError, RaftError } from '../../base/errors.ts';
+import { withResolvers } from '../../base/runtime/promises.ts';
 import { untilAborted } from '../../base/time/call-deadline.ts';
 import { onAbort } from '../../base/time/on-abort.ts';
 import type { Connection } from '../connection/connection.ts';
@@ -129,10 +130,7 @@ export class LockQueue {
     // Insert in token order, because etcd's responses may arrive in a different order.
     const at = this.#tokens.findLastIndex((other) => other < token) + 1;
     this.#tokens.splice(at, 0, token);
-    let wake = (): void => {};
-    const woken = new Promise<void>((resolve) => {
-      wake = resolve;
-    });
+    const { promise: woken, resolve: wake } = withResolvers();
     this.#wakers.set(token, wake);
     using _ = onAbort(signal, wake);
     if (at > 0) await woken;

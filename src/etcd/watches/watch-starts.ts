@@ -3,7 +3,9 @@
  * them. Otherwise a compaction could overtake a watch that the application opened earlier, and make
  * it fail.
  */
+
 import type { CheckedCall } from '../../api/call-options.ts';
+import { withResolvers } from '../../base/runtime/promises.ts';
 import { type Clock, sleep } from '../../base/time/clock.ts';
 
 /** The time allowed for a watch to catch up. etcd serves watches that are behind every 100 ms. */
@@ -19,10 +21,7 @@ export class WatchStarts {
    * watch is closed.
    */
   begin(): Disposable {
-    let opened = (): void => {};
-    const opening = new Promise<void>((resolve) => {
-      opened = resolve;
-    });
+    const { promise: opening, resolve: opened } = withResolvers();
     this.#opening.add(opening);
     return {
       [Symbol.dispose]: () => {

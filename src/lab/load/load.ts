@@ -20,6 +20,7 @@
 import type { ReadOptions, SetResult } from '../../api/store.ts';
 import { isRaftError } from '../../base/errors.ts';
 import type { Prng } from '../../base/prng.ts';
+import { withResolvers } from '../../base/runtime/promises.ts';
 import { type Clock, systemClock, type Timer } from '../../base/time/clock.ts';
 import { type WriteGap, WriteGaps } from './downtime.ts';
 import { addLatencies, countLatency, emptyLatencies, type LatencyCounts } from './latency.ts';
@@ -129,7 +130,7 @@ class Load {
   #outstanding = 0;
   #operations = 0;
   #isOver = false;
-  #finish: () => void = () => {};
+  readonly #finished = withResolvers();
   #pace: Timer | undefined;
   #progress: Timer | undefined;
 
@@ -161,16 +162,13 @@ class Load {
     const { signal } = this.#options;
     const { rate } = this.#size;
     const stopEarly = (): void => this.#stopEarly();
-    const finished = new Promise<void>((resolve) => {
-      this.#finish = resolve;
-    });
     signal?.addEventListener('abort', stopEarly, { once: true });
     if (signal?.aborted) this.#stopEarly();
     this.#report();
     if (rate === undefined)
       for (const slot of this.#idle.splice(0)) this.#issue(slot, this.#startMs);
     else this.#keepPace(rate);
-    await finished;
+    await this.#finished.promise;
     signal?.removeEventListener('abort', stopEarly);
     const endMs = this.#stoppedEarlyMs ?? this.clock.nowMs();
     const [reads, writes] = [this.#reads, this.#writes];
@@ -252,7 +250,7 @@ class Load {
     }
     this.#idle.push(slot);
     if (!isClosed && !this.#isOver && nowMs < this.#endMs) this.#catchUp(rate, nowMs);
-    if (this.#isOver && this.#outstanding === 0) this.#finish();
+    if (this.#isOver && this.#outstanding === 0) this.#finished.resolve();
   }
 
   #issue(slot: Slot, startMs: number): void {
@@ -328,7 +326,7 @@ class Load {
     this.#isOver = true;
     this.#pace?.[Symbol.dispose]();
     this.#progress?.[Symbol.dispose]();
-    if (this.#outstanding === 0) this.#finish();
+    if (this.#outstanding === 0) this.#finished.resolve();
   }
 
   #report(): void {

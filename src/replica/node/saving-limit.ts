@@ -3,6 +3,7 @@
  * (`SavingLimit`), and how long it waits for the files that it has deleted to be closed
  * (`waitForFilesFreed`).
  */
+import { withResolvers } from '../../base/runtime/promises.ts';
 import { backgroundCloses, closeWaitingDescriptors } from '../../base/system/background-close.ts';
 import { systemClock } from '../../base/time/clock.ts';
 
@@ -39,10 +40,7 @@ export async function waitForFilesFreed(): Promise<void> {
 }
 
 async function waitForCloses(timeoutMs: number): Promise<void> {
-  let giveUp = (): void => {};
-  const timeout = new Promise<void>((resolve) => {
-    giveUp = resolve;
-  });
+  const { promise: timeout, resolve: giveUp } = withResolvers();
   using _timer = systemClock.setTimer(timeoutMs, giveUp);
   await Promise.race([backgroundCloses(), timeout]);
 }

@@ -7,6 +7,7 @@ import { once } from 'node:events';
 import { Readable } from 'node:stream';
 import { outside } from '../../../src/api/call-context.ts';
 import { methodsWhere } from '../../../src/api/method-table.ts';
+import { withResolvers } from '../../../src/base/runtime/promises.ts';
 import { sleep } from '../../../src/base/time/clock.ts';
 import { microtasksDrained } from '../../../src/base/time/microtasks.ts';
 import { detours, idleAndBusy } from './detours.ts';
@@ -342,7 +343,7 @@ function testLongScans(fact: Fact): void {
     await fill(store);
 
     const running = store.transaction(async (tx) => {
-      const { promise: isPageOver, resolve } = Promise.withResolvers();
+      const { promise: isPageOver, resolve } = withResolvers();
       let count = 0;
       const countKeys = async () => {
         for await (const _ of tx.keys({ prefix: 'a/' })) if (++count === 1_000) resolve();

@@ -3,6 +3,7 @@
  * "no TTL", "add 1" or "delete", and `keepTtl` never creates a key. `../suite.ts` runs these tests on
  * every kind of store.
  */
+import { withResolvers } from '../../../src/base/runtime/promises.ts';
 import { deletion } from '../../../src/index.ts';
 import { all, type Fact } from './stage.ts';
 
@@ -123,7 +124,7 @@ export function testMissingValues(fact: Fact): void {
   fact('keepTtl does not restore a key that is deleted during a transaction', async (t, stage) => {
     const [{ store }, other] = [stage, await stage.open()];
     await store.set('a', 0, { ttlMs: hourMs });
-    const [read, deleted] = [Promise.withResolvers<void>(), Promise.withResolvers<unknown>()];
+    const [read, deleted] = [withResolvers<void>(), withResolvers<unknown>()];
 
     const updating = store.transaction(async (tx) => {
       await tx.get('b');

@@ -2,9 +2,11 @@
  * Provides the types and small functions that the tests of the store suite share. A "fact" is one
  * test of the suite.
  */
+
 import type { ExecutionContext } from 'ava';
 import type { Key, RevisionChanges, Store, Value } from '../../../src/api/store.ts';
 import { isRaftError } from '../../../src/base/errors.ts';
+import { withResolvers } from '../../../src/base/runtime/promises.ts';
 import type { Clock } from '../../../src/base/time/clock.ts';
 
 /** An optional feature. Tests that need it are omitted for stores that lack it. */
@@ -53,10 +55,7 @@ export async function all<T>(iterable: AsyncIterable<T>): Promise<T[]> {
 
 /** A promise with the function that resolves it. */
 export function gate(): { readonly opened: Promise<void>; readonly open: () => void } {
-  let open = (): void => undefined;
-  const opened = new Promise<void>((resolve) => {
-    open = resolve;
-  });
+  const { promise: opened, resolve: open } = withResolvers();
   return { opened, open };
 }
 

@@ -7,6 +7,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { outside } from '../../../src/api/call-context.ts';
 import type { Store, Transaction } from '../../../src/api/store.ts';
 import type { RaftError } from '../../../src/base/errors.ts';
+import { withResolvers } from '../../../src/base/runtime/promises.ts';
 import { all, codeOf, type Fact } from './stage.ts';
 
 async function transfer(tx: Transaction, from: string, to: string): Promise<void> {
@@ -221,10 +222,7 @@ export function testTransactions(fact: Fact, longFact: Fact): void {
   fact(
     'a callback that never finishes fails with RAFT_TIMEOUT, and does not block other transactions',
     async (t, { store }) => {
-      let started: (tx: Transaction) => void = () => undefined;
-      const start = new Promise<Transaction>((resolve) => {
-        started = resolve;
-      });
+      const { promise: start, resolve: started } = withResolvers<Transaction>();
       const stuck = store.transaction(
         async (tx) => {
           tx.set('a', 'stuck');
@@ -287,14 +285,8 @@ export function testTransactions(fact: Fact, longFact: Fact): void {
     "a transaction that times out while waiting for another transaction's key writes nothing",
     async (t, stage) => {
       const { store } = stage;
-      let go = (): void => undefined;
-      const gate = new Promise<void>((resolve) => {
-        go = resolve;
-      });
-      let hasRead = (): void => undefined;
-      const reading = new Promise<void>((resolve) => {
-        hasRead = resolve;
-      });
+      const { promise: gate, resolve: go } = withResolvers();
+      const { promise: reading, resolve: hasRead } = withResolvers();
       const first = store.transaction(async (tx) => {
         await tx.get('a');
         hasRead();

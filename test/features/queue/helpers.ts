@@ -10,10 +10,7 @@ export const none = { waiting: 0, delayed: 0, active: 0, failed: 0 };
 
 /** A promise with its `resolve`. */
 export function gate<T = void>(): Promise<T> & { open: (value: T) => void } {
-  let open: (value: T) => void;
-  const promise = new Promise<T>((resolve) => {
-    open = resolve;
-  });
+  const { promise, resolve: open } = Promise.withResolvers<T>();
   return Object.assign(promise, { open });
 }
 

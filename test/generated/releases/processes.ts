@@ -78,7 +78,7 @@ export class Processes implements Clients, AsyncDisposable {
   /** The checkouts that have hosted, in their order. */
   readonly hosts: string[] = [];
   /** Rejects if a process exits without being killed. */
-  readonly failure = withResolvers();
+  readonly failure = Promise.withResolvers<never>();
   readonly #fleet: Fleet;
   readonly #prng: Prng;
   readonly #running = new Map<string, Process>();
@@ -189,12 +189,4 @@ export class Processes implements Clients, AsyncDisposable {
     await sleep(this.#prng.pick([20, 200, 1_500]));
     process?.signal('SIGCONT');
   }
-}
-
-function withResolvers() {
-  let reject: (error: Error) => void;
-  const promise = new Promise<never>((_, own) => {
-    reject = own;
-  });
-  return { promise, reject };
 }

@@ -3,6 +3,7 @@
  * store like an application and report any wrong response as an invariant violation. An unexpected
  * error thrown by a program counts as a violation too.
  */
+import { withResolvers } from '../../../base/runtime/promises.ts';
 import type { PlannedProgram } from '../scenario.ts';
 import type { World } from '../world.ts';
 import { deadlines } from './deadlines.ts';
@@ -36,13 +37,10 @@ export class Programs {
   /** The kinds of the programs that are still running. */
   readonly running: Set<string> = new Set();
   readonly #context: ProgramContext;
-  #declareHealed: () => void = () => {};
+  readonly #healed = withResolvers();
 
   constructor(world: World, given: Pick<ProgramContext, 'untilMs' | 'ended'>) {
-    const healed = new Promise<void>((resolve) => {
-      this.#declareHealed = resolve;
-    });
-    this.#context = { world, healed, ...given };
+    this.#context = { world, healed: this.#healed.promise, ...given };
   }
 
   start(plan: PlannedProgram): void {
@@ -62,6 +60,6 @@ export class Programs {
    * Signals that the cluster has converged. Each program then makes its final checks and returns.
    */
   finish(): void {
-    this.#declareHealed();
+    this.#healed.resolve();
   }
 }
