@@ -135,7 +135,7 @@ export function outline(value: unknown, seen: Map<unknown, number> = new Map()):
   }
   // Versions of V8 differ in where the stack is among the keys, and in whether it has a getter.
   const keys = Object.getOwnPropertyNames(value);
-  const properties = (types.isNativeError(value) ? keys.sort() : keys).map((each) => {
+  const properties = (Error.isError(value) ? keys.sort() : keys).map((each) => {
     const isEnumerable = Object.prototype.propertyIsEnumerable.call(value, each);
     return [each, isEnumerable, outline(Reflect.get(value, each), seen)];
   });

@@ -6,7 +6,7 @@
  * module therefore takes errors apart, along with the arrays and plain objects that cannot be
  * cloned whole, and leaves out only the values that cannot be sent.
  */
-import { types } from 'node:util';
+
 import { deserialize, serialize } from 'node:v8';
 import { type ErrorRecord, packError, tryOrUndefined, unpackError } from '../../base/errors.ts';
 
@@ -144,7 +144,7 @@ function errorOf({ record, base }: PackedError): Error {
 
 /** Also recognizes the errors of another realm, such as those that Node.js throws under Jest. */
 function isError(value: unknown): boolean {
-  return value instanceof Error || types.isNativeError(value);
+  return value instanceof Error || Error.isError(value);
 }
 
 function isPlain(value: unknown): value is object {

@@ -7,7 +7,6 @@
  * recognize it. Nothing here uses `instanceof`, which fails for objects from another realm, such as
  * Jest's.
  */
-import { isNativeError } from 'node:util/types';
 
 /** Whether `given` is an object literal or has no prototype, and so inherits no fields. */
 export function isPlain(given: object): boolean {
@@ -25,7 +24,7 @@ export function isRecord(given: unknown, names: readonly string[] = []): given i
   if (typeof given !== 'object' || given === null) return false;
   if (isPlain(given)) return true;
   // The `size` of a set or the `name` of an error must not be mistaken for an option.
-  if (Symbol.iterator in given || 'then' in given || isNativeError(given)) return false;
+  if (Symbol.iterator in given || 'then' in given || Error.isError(given)) return false;
   if (Object.keys(given).length > 0 || names.some((name) => name in given)) return true;
   return !isValueObject(given) && fieldNames(given).length === 0;
 }

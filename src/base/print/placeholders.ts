@@ -23,7 +23,7 @@ const leafKinds: readonly ((value: object) => boolean)[] = [
 
 /** Whether a value is an error. `instanceof` finds those that no `Error` constructor has made. */
 export function isError(value: object): value is Error {
-  return types.isNativeError(value) || value instanceof Error;
+  return Error.isError(value) || value instanceof Error;
 }
 
 /**

@@ -92,7 +92,7 @@ export async function reportMistakes(
 /** Runs a script with the terminal's output streams and abort signal. */
 export function runFor(terminal: Terminal, options: RunScriptOptions): Promise<RunScriptResult> {
   const outputOf = ({ write, colours }: Output): ChiOutput => {
-    return { write, isTTY: colours.isColorSupported };
+    return { write, isTTY: colours.isEnabled };
   };
   return runScript({
     stdout: outputOf(terminal.stdout),

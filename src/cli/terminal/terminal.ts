@@ -5,10 +5,8 @@
  */
 
 import { fstatSync, writeFileSync } from 'node:fs';
-import pc from 'picocolors';
+import { type Colours, createColours } from '../../base/format/colours.ts';
 import { withResolvers } from '../../base/runtime/promises.ts';
-
-type Colours = ReturnType<typeof pc.createColors>;
 
 /** A stream that a command writes to. */
 export interface Output {
@@ -72,7 +70,7 @@ export function createOutput(
   env: Readonly<Record<string, string | undefined>>,
 ): Output {
   const isTerminal = stream.isTTY === true;
-  // Don't use picocolors' own detection, which enables colour in CI logs even without a TTY.
+  // `FORCE_COLOR` is ignored, so that a pipe never receives escape sequences.
   const isPlain = (env['NO_COLOR'] ?? '') !== '' || env['TERM'] === 'dumb';
   return {
     write: (text) => {
@@ -89,6 +87,6 @@ export function createOutput(
       signal.throwIfAborted();
     },
     isTerminal,
-    colours: pc.createColors(isTerminal && !isPlain),
+    colours: createColours({ isEnabled: isTerminal && !isPlain }),
   };
 }

@@ -35,20 +35,15 @@ export async function assertClosed({ folders }: Remains): Promise<void> {
  * another process holds one.
  */
 export async function lockRemains({ folders }: Remains): Promise<Disposable> {
-  const locks: Disposable[] = [];
-  const unlock = (): void => {
-    for (const lock of locks) lock[Symbol.dispose]();
-  };
+  using locks = new DisposableStack();
   for (const { directory } of folders) {
     try {
-      locks.push(await lockDirectories([directory]));
+      locks.use(await lockDirectories([directory]));
     } catch (error) {
-      if ((error as RaftError).code !== 'RAFT_STORAGE_LOCKED') continue;
-      unlock();
-      throw error;
+      if ((error as RaftError).code === 'RAFT_STORAGE_LOCKED') throw error;
     }
   }
-  return { [Symbol.dispose]: unlock };
+  return locks.move();
 }
 
 interface NewIdentity {

@@ -22,20 +22,22 @@ const messageBytes = 512;
 const readBytesMax = 16_384;
 
 export class UpdateBuffer implements Disposable {
-  readonly #listeners: readonly Disposable[];
+  readonly #listeners = new DisposableStack();
   #events: ClusterEvent[] = [];
   #messages: ClusterUpdates['messages'][number][] = [];
 
   constructor({ events, networkFaults, options }: Assembly) {
     const most = Math.min(messagesMax, options.entryBytesMax / 2 / messageBytes);
-    this.#listeners = [
+    this.#listeners.use(
       events.onAny((event) => {
         if ('term' in event && this.#events.push(event) > eventsMax) this.#events.shift();
       }),
+    );
+    this.#listeners.use(
       networkFaults.onMessage((message) => {
         if (this.#messages.length < most) this.#messages.push(shortened(message));
       }),
-    ];
+    );
   }
 
   /** Returns the buffered updates and empties the buffer. */
@@ -47,7 +49,7 @@ export class UpdateBuffer implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    for (const listener of this.#listeners) listener[Symbol.dispose]();
+    this.#listeners.dispose();
   }
 }
 

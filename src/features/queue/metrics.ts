@@ -28,9 +28,7 @@ export async function metricsOf(jobStore: JobStore): Promise<QueueMetrics> {
 }
 
 export async function namesIn(store: Store): Promise<string[]> {
-  const names: string[] = [];
-  for await (const name of namesFrom(store)) names.push(name);
-  return names.sort();
+  return (await Array.fromAsync(namesFrom(store))).sort();
 }
 
 /** Yields the names of the store's queues in key order, starting at `first`. */

@@ -5,7 +5,8 @@
  * The methods that report a problem also record the current script line as a `Mistake`, so that the
  * caller can fail a run that the original would let pass.
  */
-import pc from 'picocolors';
+
+import { type Colours, createColours } from '../../base/format/colours.ts';
 import type { Clock } from '../../base/time/clock.ts';
 import { type Mistake, mistakesMax } from './mistake.ts';
 
@@ -143,9 +144,6 @@ export class Printer {
   }
 }
 
-const coloured = pc.createColors(true);
-const plain = pc.createColors(false);
-
-function stylesFor(output: ChiOutput): typeof plain {
-  return output.isTTY === true ? coloured : plain;
+function stylesFor(output: ChiOutput): Colours {
+  return createColours({ isEnabled: output.isTTY === true });
 }

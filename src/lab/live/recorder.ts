@@ -70,7 +70,7 @@ class Recorder implements ActiveRecording {
   readonly #cluster: ObservedCluster;
   readonly #onEvents: RecordingOptions['onEvents'];
   readonly #startedMs = systemClock.nowMs();
-  readonly #listeners: readonly Disposable[];
+  readonly #listeners = new DisposableStack();
   readonly #calls: CallWatch;
   readonly #elections: ElectionWatch;
   readonly #ending = new AbortController();
@@ -98,11 +98,9 @@ class Recorder implements ActiveRecording {
     // Each log request adds an abort listener, and there may be more than ten nodes.
     setMaxListeners(0, this.#ending.signal);
     this.#measured = measure(cluster);
-    this.#listeners = [
-      cluster.onMessage((message) => this.#handleMessage(message)),
-      cluster.onAny((event) => this.#handleEvent(event)),
-    ];
-    this.#calls = new CallWatch();
+    this.#listeners.use(cluster.onMessage((message) => this.#handleMessage(message)));
+    this.#listeners.use(cluster.onAny((event) => this.#handleEvent(event)));
+    this.#calls = this.#listeners.use(new CallWatch());
     this.#elections = new ElectionWatch(cluster, {
       nowMs: () => this.#now,
       add: (event) => this.#pending.push(event),
@@ -114,8 +112,7 @@ class Recorder implements ActiveRecording {
   [Symbol.dispose](): void {
     this.#ending.abort();
     this.#timer?.[Symbol.dispose]();
-    for (const listener of this.#listeners) listener[Symbol.dispose]();
-    this.#calls[Symbol.dispose]();
+    this.#listeners.dispose();
   }
 
   flush(): void {

@@ -47,14 +47,14 @@ export function kindOf(value: object, prototype: object | null = prototypeOf(val
   if (types.isMap(value)) return 'map';
   if (types.isSet(value)) return 'set';
   const tag = tagOf.call(value);
-  // Check this before `isNativeError`, because a DOMException is also a native error, but has no
+  // Check this before `Error.isError`, because a DOMException is also a native error, but has no
   // own `message` property.
   if (
     tag === '[object DOMException]' ||
     (tag !== '[object Object]' && extendsDomException(prototype))
   )
     return 'domException';
-  if (types.isNativeError(value)) return 'error';
+  if (Error.isError(value)) return 'error';
   if (types.isRegExp(value) || prototype === Pattern.prototype) return 'regExp';
   if (types.isArrayBuffer(value)) return 'buffer';
   if (types.isBoxedPrimitive(value) && !types.isSymbolObject(value)) return 'boxed';

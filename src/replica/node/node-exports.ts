@@ -97,15 +97,10 @@ export class NodeExports {
     const { limits, members } = this.#context.data;
     const leastBytes = limits.leastBytesBySize?.[new MemberTable(members).ids.length - 1];
     stream.setsPace = leastBytes !== undefined && leastBytes < storeBytesDefault;
-    const timers = [
-      later(waitMsMax, () => Object.assign(stream, { setsPace: false })),
-      later(idleMsMax, () => this.end(stream.options.id)),
-    ];
-    return {
-      [Symbol.dispose]: () => {
-        for (const timer of timers) timer[Symbol.dispose]();
-      },
-    };
+    const timers = new DisposableStack();
+    timers.use(later(waitMsMax, () => Object.assign(stream, { setsPace: false })));
+    timers.use(later(idleMsMax, () => this.end(stream.options.id)));
+    return timers;
   }
 
   #cancelledError(): RaftError {

@@ -52,15 +52,7 @@ export async function createAndLockDirectory(directory: string): Promise<Directo
 
 /** Locks all of these directories, or none of them. */
 export async function lockDirectories(directories: readonly string[]): Promise<Disposable> {
-  const locks: Disposable[] = [];
-  const unlock = (): void => {
-    for (const lock of locks) lock[Symbol.dispose]();
-  };
-  try {
-    for (const directory of directories) locks.push(await createAndLockDirectory(directory));
-  } catch (error) {
-    unlock();
-    throw error;
-  }
-  return { [Symbol.dispose]: unlock };
+  using locks = new DisposableStack();
+  for (const directory of directories) locks.use(await createAndLockDirectory(directory));
+  return locks.move();
 }
