@@ -19,7 +19,8 @@
  *   between states, and updates the per-state counters in the same commit.
  * - `queue.work` starts a `QueueWorker` (`worker/worker.ts`). A worker holds a lease and watches
  *   the counters. It claims waiting jobs by moving their keys under its own name, runs the handler,
- *   and commits each outcome.
+ *   and commits each outcome (`worker/claim-loop.ts`). `worker/policies.ts` lists the optional
+ *   behaviour that is attached to that loop.
  * - Every worker also does maintenance (`maintenance/`): it promotes delayed jobs, recovers the
  *   jobs of dead workers, fires schedules and trims failed jobs. Each of these writes is
  *   conditional on what was read, so no leader has to be elected.

@@ -12,7 +12,6 @@ const changes = editOf('changes');
 const schedules = editOf('schedules');
 const writer = editOf('writer');
 const limiter = editOf('worker/limits/limiter');
-const exchange = editOf('worker/claim-committer');
 const progress = editOf('worker/progress');
 const committed = '(await write.commit()).succeeded';
 const danger = "a risk of balsa's design";
@@ -29,7 +28,7 @@ const bugs: readonly Mutant[] = [
     title:
       'a timed-out claim for jobs can still commit after the worker has checked which jobs it owns',
     seen: danger,
-    edits: [exchange('[presence, fence]', '[fence]')],
+    edits: [claims('[presence, this.#fence as Check]', '[this.#fence as Check]')],
   },
   {
     id: 'claim-not-reconciled',
@@ -130,8 +129,8 @@ const bugs: readonly Mutant[] = [
     title: 'after one of its jobs fails, a worker goes idle even though other jobs are waiting',
     seen: 'balsa 0.4.0',
     edits: [
-      exchange('if (isWaiting ||', 'if (true ||'),
-      exchange('return allowed > 0 ||', 'return false ||'),
+      editOf('worker/commit')('if (isWaiting ||', 'if (true ||'),
+      claims('response.hasMore === true : mayClaim', 'response.hasMore === true : false'),
     ],
   },
   {
@@ -170,7 +169,7 @@ const bugs: readonly Mutant[] = [
     id: 'claim-ignores-pause',
     title: 'a worker claims jobs from a paused queue',
     seen: danger,
-    edits: [claims('|| this.#isPaused ||', '||')],
+    edits: [editOf('worker/policies')('when: () => isPaused', 'when: () => false')],
   },
   {
     id: 'limit-not-fenced',

@@ -10,7 +10,7 @@
 import type { Change as KeyChange } from '../../../for-features.ts';
 import { type Cancel, startRealTimer } from '../../shared/ambient.ts';
 import { reserve } from '../changes.ts';
-import type { Check, JobStore } from '../job-store.ts';
+import type { Check, JobStore, StoredJob } from '../job-store.ts';
 import { groupIn, stoppingPath } from '../keys.ts';
 import type { MaintenanceScope } from '../maintenance/scope.ts';
 import { retryUntilDone } from '../worker/task.ts';
@@ -25,7 +25,7 @@ export interface StoppingGroup extends Check {
   readonly worker: string;
 }
 
-export async function readStopping(jobStore: JobStore): Promise<StoppingGroup[]> {
+async function readStopping(jobStore: JobStore): Promise<StoppingGroup[]> {
   const marks: StoppingGroup[] = [];
   for await (const { key, revision, value } of jobStore.entries({ prefix: stoppingPath })) {
     const worker = jobStore.records.fromValue<string>(value);
@@ -56,6 +56,43 @@ export async function freeGroupIfUnheld(
     writer.flush();
   }
   await write.commit(reserve);
+}
+
+interface StoppingParts extends Pick<MaintenanceScope, 'jobStore' | 'presence'> {
+  readonly slots: { readonly attempts: readonly { readonly stored: StoredJob }[] };
+}
+
+/** The groups that are waiting for a cancelled handler on this worker. */
+export class StoppingGroups {
+  /** The `meta/stopping/` keys that name this worker, as of the last `read`. */
+  marks: readonly StoppingGroup[] = [];
+  readonly #parts: StoppingParts;
+
+  constructor(parts: StoppingParts) {
+    this.#parts = parts;
+  }
+
+  /** The groups whose cancelled handler has exited, so that they can be freed. */
+  get stopped(): StoppingGroup[] {
+    const { attempts } = this.#parts.slots;
+    return this.marks.filter(({ group }) =>
+      attempts.every(({ stored }) => groupIn(stored.rank) !== group),
+    );
+  }
+
+  async read(): Promise<void> {
+    const { jobStore, presence } = this.#parts;
+    this.marks = (await readStopping(jobStore)).filter(({ worker }) => worker === presence.name);
+  }
+
+  /** Frees the `stopped` groups, except any that another job holds by now, and deletes their marks. */
+  async freeStopped(): Promise<void> {
+    const { stopped } = this;
+    await Promise.all(
+      stopped.map((mark) => freeGroupIfUnheld(this.#parts.jobStore, mark.group, mark)),
+    );
+    this.marks = this.marks.filter((mark) => !stopped.includes(mark));
+  }
 }
 
 /**

@@ -78,6 +78,18 @@ export function isDisplaced(job: StoredJob, next: string | undefined): boolean {
   );
 }
 
+/** Returns the claimed jobs that must be put back, because another job now precedes them. */
+export async function displacedAmong(
+  jobStore: JobStore,
+  jobs: readonly StoredJob[],
+): Promise<StoredJob[]> {
+  const admitted = jobs.filter(isNewlyAdmitted);
+  const nextPaths = await Promise.all(
+    admitted.map(({ rank }) => firstBlockedPathOf(jobStore, groupIn(rank) as string)),
+  );
+  return admitted.filter((job, at) => isDisplaced(job, nextPaths[at]));
+}
+
 /** Whether the successor at `path` counts as part of its group's queue. */
 async function isInGroupQueue(jobStore: JobStore, path: string): Promise<boolean> {
   const successor = await jobStore.at(path);

@@ -39,7 +39,7 @@ export interface Hints {
   readonly hasLateJobs: boolean;
 }
 
-export const noHints: Hints = { priority: 0, hasLateJobs: false };
+const noHints: Hints = { priority: 0, hasLateJobs: false };
 const hintsPath = 'meta/hints';
 
 /**

@@ -1,7 +1,6 @@
 /**
  * Keeps a job queue worker from claiming (taking) a lower-priority job just before a
- * higher-priority one becomes available. Also does two other checks on groups for the worker's
- * claim loop (see the end).
+ * higher-priority one becomes available.
  *
  * The jobs of a group run one at a time. One job _holds_ the group, and the others are `blocked`.
  * Once the group is _free_, meaning that no job holds it, the admission step moves its next job to
@@ -9,8 +8,8 @@
  * a job that replaces a running job with the same id. A worker that claimed a job before such a
  * commit could start a lower-priority job first.
  *
- * The claim loop therefore consults `PriorityGate` first. The gate lets pending successors take
- * over, and waits for the admission of _urgent_ groups, for about a second at most. A group is
+ * The worker therefore consults `PriorityGate` before such a claim. The gate lets pending successors
+ * take over, and waits for the admission of _urgent_ groups, for about a second at most. A group is
  * urgent if its next job has a higher priority than a job that the upcoming claims could take.
  * `PriorityGate` never admits a job itself. It finds the candidate groups in the change markers
  * (`meta/notice/…`), which list the groups that may have a job to admit. A job's priority and group
@@ -19,12 +18,7 @@
  * A worker learns of jobs with a negative priority only by claiming one, so that queues without
  * them need no reads. `recordClaim` checks that claim afterwards.
  *
- * The two other checks keep the jobs of a group in order and from overlapping:
- *
- * - `displacedAmong` finds claimed jobs that must be put back, because another job has joined their
- *   group ahead of them.
- * - `freeStopped` frees a group whose job was cancelled, once its handler on this worker has
- *   exited.
+ * The public fields say whether a check is needed at all. `worker/policies.ts` tests them.
  */
 
 import { pause } from '../../shared/ambient.ts';
@@ -32,17 +26,14 @@ import type { StoredJob } from '../job-store.ts';
 import { groupIn, locationOf, priorityIn, priorityPart } from '../keys.ts';
 import type { MaintenanceScope } from '../maintenance/scope.ts';
 import type { Successors } from '../maintenance/successors.ts';
-import type { Slots } from '../worker/slots.ts';
 import { type Change, keepsGroup } from '../writer.ts';
 import { freeGroupsAmong } from './admission.ts';
 import { readMarkers } from './change-markers.ts';
-import { freeGroupIfUnheld, readStopping, type StoppingGroup } from './grace.ts';
-import { firstBlockedPathOf, isDisplaced, isNewlyAdmitted } from './group-queue.ts';
-import { type Hints, noHints, readHints } from './hints.ts';
+import { firstBlockedPathOf } from './group-queue.ts';
+import type { Hints } from './hints.ts';
 
-export interface PriorityGateParts extends MaintenanceScope {
+interface PriorityGateParts extends Pick<MaintenanceScope, 'jobStore' | 'rotation'> {
   readonly successors: Successors;
-  readonly slots: Slots;
   readonly concurrency: number;
 }
 
@@ -59,31 +50,23 @@ const admissionWait = { checks: 10, ms: 100 } as const;
 const waitsBeforeReading = 2;
 
 export class PriorityGate {
-  readonly #parts: PriorityGateParts;
-  /**
-   * A copy of the queue's _hints_ (`hints.ts`), which let most queues skip the reads in this file.
-   * `priority` is an upper bound on the priority of the jobs in groups, and at least 0.
-   * `hasLateJobs` is whether a retried, delayed or replacement job may have joined a group ahead of
-   * its admitted job.
-   */
-  #hints: Hints = noHints;
+  /** An upper bound on the priority of the jobs in groups, and at least 0 (`hints.ts`). */
+  groupPriorityMax = 0;
   /**
    * Whether a group may have a new job to admit since the last check, because the watch reported a
    * change marker or this worker may have freed a group.
    */
-  #hasUpdates = false;
+  hasGroupUpdates = false;
   /**
    * Whether the last claimed job had a negative priority. If so, a group with the default priority
    * is urgent, although no hint records that.
    */
-  #hasNegativePriority = false;
+  hasNegativePriority = false;
   /** Whether `#awaitAdmissions` reached its limit, so that the next claim may overtake a group. */
-  #hasGivenUp = false;
+  hasGivenUp = false;
   /** The ids of this worker's jobs that finished since the last claim and have a successor. */
-  readonly #replacedIds = new Set<string>();
-  /** The groups that are waiting for a cancelled handler on this worker. */
-  #stopping: StoppingGroup[] = [];
-
+  readonly replacedIds: Set<string> = new Set();
+  readonly #parts: PriorityGateParts;
   /** Aborted to cut the current pause in `#awaitAdmissions` short. */
   #waiting: AbortController | undefined;
 
@@ -91,89 +74,33 @@ export class PriorityGate {
     this.#parts = parts;
   }
 
-  /** Whether `awaitUrgentJobs` must be called before the next claim. */
-  get mayHaveUrgentJobs(): boolean {
-    // If groups can have a positive priority, check even though no new marker was seen. The watch
-    // can lag, so an `add` of an urgent job may have resolved before its marker is reported.
-    return (
-      this.#hasUpdates ||
-      this.#hasNegativePriority ||
-      this.#hints.priority > 0 ||
-      this.#replacedIds.size > 0
-    );
-  }
-
-  /** The groups whose cancelled handler on this worker has exited, so that they can be freed. */
-  get stopped(): StoppingGroup[] {
-    const { slots } = this.#parts;
-    return this.#stopping.filter(({ group }) =>
-      slots.attempts.every(({ stored }) => groupIn(stored.rank) !== group),
-    );
-  }
-
-  async readHints(): Promise<void> {
-    this.#hints = await readHints(this.#parts.jobStore);
-  }
-
-  async readStopping(): Promise<void> {
-    const { jobStore, presence } = this.#parts;
-    this.#stopping = (await readStopping(jobStore)).filter(
-      ({ worker }) => worker === presence.name,
-    );
+  setHints({ priority }: Hints): void {
+    this.groupPriorityMax = priority;
   }
 
   /**
-   * Frees the `stopped` groups, except any that another job holds by now, and deletes the keys that
-   * mark them as stopping.
+   * Records a claim, and resolves to the jobs that must be put back. If the claim unexpectedly
+   * reached jobs with a negative priority, it may have overtaken a group whose marker the watch has
+   * not reported yet.
    */
-  async freeStopped(): Promise<void> {
-    const { stopped } = this;
-    await Promise.all(
-      stopped.map((mark) => freeGroupIfUnheld(this.#parts.jobStore, mark.group, mark)),
-    );
-    this.#hasUpdates = true;
-    this.#stopping = this.#stopping.filter((mark) => !stopped.includes(mark));
-  }
-
-  /**
-   * For each claimed job, whether another job now comes before it in its group, so that it must be
-   * put back. Returns an empty array if the hints rule that out.
-   */
-  async displacedAmong(jobs: readonly StoredJob[]): Promise<boolean[]> {
-    if (!this.#hints.hasLateJobs) return [];
-    const reads = jobs.map(async (job) => {
-      const group = groupIn(job.rank) as string;
-      const next = isNewlyAdmitted(job)
-        ? await firstBlockedPathOf(this.#parts.jobStore, group)
-        : undefined;
-      return isDisplaced(job, next);
-    });
-    return await Promise.all(reads);
-  }
-
-  /**
-   * Records a claim. If it unexpectedly reached jobs with a negative priority, it may have overtaken
-   * a group whose marker the watch has not reported yet. The result then says for each job whether
-   * it must be put back. Otherwise the result is `undefined`, to avoid a promise.
-   */
-  recordClaim(jobs: readonly StoredJob[]): Promise<boolean[]> | undefined {
-    const wasExpected = this.#hasNegativePriority || this.#hasGivenUp;
+  async recordClaim(jobs: readonly StoredJob[]): Promise<StoredJob[]> {
+    const wasExpected = this.hasNegativePriority || this.hasGivenUp;
     const last = jobs.at(-1);
-    this.#hasGivenUp = false;
-    if (last) this.#hasNegativePriority = priorityIn(last.rank) < 0;
-    return this.#hasNegativePriority && !wasExpected ? this.#outrankedAmong(jobs) : undefined;
+    this.hasGivenUp = false;
+    if (last) this.hasNegativePriority = priorityIn(last.rank) < 0;
+    return this.hasNegativePriority && !wasExpected ? await this.#outrankedAmong(jobs) : [];
   }
 
   /** Makes `recordClaim` check the next claim, because an error may have interrupted the last. */
   forgetLastClaim(): void {
-    this.#hasNegativePriority = false;
+    this.hasNegativePriority = false;
   }
 
   /**
-   * For each claimed job, whether it has a negative priority that is lower than that of a free
+   * Returns the claimed jobs with a negative priority that is lower than that of a free
    * group's next job, or of a job that has been admitted since the claim.
    */
-  async #outrankedAmong(jobs: readonly StoredJob[]): Promise<boolean[]> {
+  async #outrankedAmong(jobs: readonly StoredJob[]): Promise<StoredJob[]> {
     const { jobStore } = this.#parts;
     const { groups } = await readMarkers(jobStore, 'newest');
     const free = await freeGroupsAmong(jobStore, [...groups]);
@@ -184,15 +111,12 @@ export class PriorityGate {
       path === undefined ? [] : priorityIn(locationOf(path).rank),
     );
     const top = Math.min(0, Math.max(...priorities));
-    return jobs.map(({ rank }) => priorityIn(rank) < top);
+    return jobs.filter(({ rank }) => priorityIn(rank) < top);
   }
 
-  /** Records that one of this worker's jobs is no longer active. */
-  recordJobEnd({ id, rank }: StoredJob): void {
-    const { successors } = this.#parts;
-    if (groupIn(rank) !== undefined) this.#hasUpdates = true;
-    if (successors.has(id)) this.#replacedIds.add(id);
-    successors.check(id);
+  /** Records that this worker may have freed a group. */
+  recordFreedGroup(): void {
+    this.hasGroupUpdates = true;
   }
 
   /**
@@ -201,22 +125,19 @@ export class PriorityGate {
    */
   handleMarker(isDeleted: boolean): void {
     if (isDeleted) this.#waiting?.abort();
-    else this.#hasUpdates = true;
+    else this.hasGroupUpdates = true;
   }
 
   /**
-   * Whether these outcomes must be committed without claiming new jobs, because they release a
-   * successor or an urgent group. A job that will run again (`waiting` or `delayed`) keeps its
-   * group, and so does not release it. Returns synchronously for jobs without a group, to avoid a
-   * promise.
+   * Whether these outcomes free an urgent group, so that they must be committed without claiming new
+   * jobs. A job that will run again (`waiting` or `delayed`) keeps its group.
    */
-  mustCommitBeforeClaim(outcomes: readonly Change[]): boolean | Promise<boolean> {
-    if (outcomes.some(({ job }) => this.#parts.successors.has(job.id))) return true;
+  async releasesUrgentGroup(outcomes: readonly Change[]): Promise<boolean> {
     const last = outcomes.filter(
       ({ job, to }) => job.record.group !== undefined && !keepsGroup(to),
     );
     const groups = last.map(({ job }) => groupIn(job.rank) as string);
-    return groups.length > 0 && this.#hasUrgent(groups);
+    return groups.length > 0 && (await this.#hasUrgent(groups));
   }
 
   /**
@@ -225,15 +146,15 @@ export class PriorityGate {
    */
   async awaitUrgentJobs(): Promise<void> {
     const { jobStore, successors } = this.#parts;
-    const ids = [...this.#replacedIds];
-    const hadUpdates = this.#hasUpdates;
-    this.#replacedIds.clear();
-    this.#hasUpdates = false;
+    const ids = [...this.replacedIds];
+    const hadUpdates = this.hasGroupUpdates;
+    this.replacedIds.clear();
+    this.hasGroupUpdates = false;
     await Promise.all(ids.map((id) => successors.replace(id)));
     // Start with the read that is more likely to allow an early return. If no update was seen,
     // there is rarely a marker.
     const mayOvertake = async (): Promise<boolean> =>
-      this.#hasNegativePriority || (await this.#mayBeOvertaken(this.#hints.priority));
+      this.hasNegativePriority || (await this.#mayBeOvertaken(this.groupPriorityMax));
     if (hadUpdates && !(await mayOvertake())) return;
     const markedGroups = [...(await readMarkers(jobStore, 'newest')).groups];
     if (markedGroups.length === 0 || (!hadUpdates && !(await mayOvertake()))) return;
@@ -258,7 +179,7 @@ export class PriorityGate {
       if (areMany && round === waitsBeforeReading) groups = await this.#urgentAmong(groups);
       if (groups.length > 0) await pause(admissionWait.ms, this.#waiting.signal);
     }
-    this.#hasGivenUp = groups.length > 0;
+    this.hasGivenUp = groups.length > 0;
   }
 
   /** Whether any of these groups is urgent. */
@@ -266,9 +187,9 @@ export class PriorityGate {
     // If even the highest priority in any group cannot be overtaken, the markers seen so far need
     // no further check, and the flag stays cleared. Otherwise it is set, so that `awaitUrgentJobs`
     // checks them before the next claim.
-    this.#hasUpdates = false;
-    if (!(await this.#mayBeOvertaken(this.#hints.priority))) return false;
-    this.#hasUpdates = true;
+    this.hasGroupUpdates = false;
+    if (!(await this.#mayBeOvertaken(this.groupPriorityMax))) return false;
+    this.hasGroupUpdates = true;
     return (await this.#urgentAmong(groups)).length > 0;
   }
 
@@ -282,8 +203,8 @@ export class PriorityGate {
       const next = await firstBlockedPathOf(this.#parts.jobStore, group);
       if (next === undefined) return [];
       const priority = priorityIn(locationOf(next).rank);
-      if (!results.has(priority)) results.set(priority, this.#mayBeOvertaken(priority));
-      return (await results.get(priority)) ? [group] : [];
+      const isUrgent = results.getOrInsertComputed(priority, () => this.#mayBeOvertaken(priority));
+      return (await isUrgent) ? [group] : [];
     });
     return (await Promise.all(reads)).flat();
   }

@@ -26,7 +26,6 @@ import { isDelta } from '../counters.ts';
 import { Admission } from '../groups/admission.ts';
 import { GracePeriods } from '../groups/grace.ts';
 import { raiseHintsFor } from '../groups/hints.ts';
-import type { PriorityGate } from '../groups/priority-gate.ts';
 import * as keys from '../keys.ts';
 import { repairGroups } from '../old-layout.ts';
 import { totalSlotsOf } from '../rules.ts';
@@ -43,7 +42,6 @@ import { type FailedJobLimits, Trimming } from './trimming.ts';
 
 export interface MaintenanceParts extends MaintenanceScope {
   readonly claimLoop: ClaimLoop;
-  readonly priorityGate: PriorityGate;
   readonly successors: Successors;
   readonly failed: FailedJobLimits;
   readonly emit: EmitEvent;
@@ -159,20 +157,16 @@ export class Maintenance {
     const path = jobStore.pathOf(change.key);
     const isDeleted = change.type === 'delete';
     if (path.startsWith('meta/entered/waiting')) this.#handleJobChange(change);
-    else if (path.startsWith(keys.markerPath)) {
-      this.#admission.handleMarker(isDeleted);
-      this.#parts.priorityGate.handleMarker(isDeleted);
-    } else if (path.startsWith(keys.stoppingPath)) this.#gracePeriods.handle(change);
-    else if (path === keys.refundPath) claimLoop.handleRefund();
-    else if (path.startsWith(keys.parkedPath)) claimLoop.handleParked();
+    else if (path.startsWith(keys.markerPath)) this.#admission.handleMarker(isDeleted);
+    else if (path.startsWith(keys.stoppingPath)) this.#gracePeriods.handle(change);
     else if (path.startsWith('meta/entered/delayed'))
       this.#promotion.wake(rotation.maintenanceDelayMs);
     else if (path.startsWith('meta/entered/failed')) this.#trimming.handleJobFailure();
     else if (path.startsWith(keys.schedulePath)) this.#scheduleTimer.handleChange(change);
     else if (path.startsWith(keys.successorPath)) this.#successors.handleChange(change);
-    else if (path === keys.fencePath) claimLoop.handleFence(change.revision);
     else if (change.key === presence.key && isDeleted) presence.lose();
     else if (path.startsWith(keys.workerPath)) this.#handleWorkerChange(change);
+    claimLoop.handleKeyChange(path, change);
   }
 
   /**

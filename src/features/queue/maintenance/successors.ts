@@ -27,10 +27,10 @@ import type { MaintenanceScope } from './scope.ts';
 export class Successors {
   /** The watch has reported all successors up to this revision. */
   revision = 0;
+  /** The ids that have a successor, each with the successor's group, if any. */
+  groupsById: Map<string, string | undefined> = new Map();
   readonly #scope: MaintenanceScope;
   readonly #task: Task;
-  /** The ids that have a successor, each with the successor's group, if any. */
-  #groupsById = new Map<string, string | undefined>();
   /** The successions in progress, by id. */
   readonly #running = new Map<string, Promise<unknown>>();
   /** The ids to check in the next step, because their job may have finished. */
@@ -48,11 +48,7 @@ export class Successors {
     for await (const { key, value } of jobStore.entries({ prefix: successorPath })) {
       ids.set(this.#idIn(key), groupIn(jobStore.records.fromValue<string>(value)));
     }
-    this.#groupsById = ids;
-  }
-
-  has(id: string): boolean {
-    return this.#groupsById.size > 0 && this.#groupsById.has(id);
+    this.groupsById = ids;
   }
 
   /**
@@ -60,7 +56,7 @@ export class Successors {
    * job that is newer than the watch, because an earlier successor may not have been reported yet.
    */
   mayPrecede(jobs: readonly StoredJob[]): boolean {
-    const groups = new Set(this.#groupsById.values());
+    const groups = new Set(this.groupsById.values());
     return jobs.some(({ revision, rank }) => revision > this.revision || groups.has(groupIn(rank)));
   }
 
@@ -68,8 +64,8 @@ export class Successors {
   handleChange(change: KeyChange): void {
     const { jobStore, rotation } = this.#scope;
     const id = this.#idIn(change.key);
-    if (change.type === 'delete') this.#groupsById.delete(id);
-    else this.#groupsById.set(id, groupIn(jobStore.records.fromValue<string>(change.value)));
+    if (change.type === 'delete') this.groupsById.delete(id);
+    else this.groupsById.set(id, groupIn(jobStore.records.fromValue<string>(change.value)));
     this.check(id, rotation.maintenanceDelayMs);
   }
 
@@ -78,7 +74,7 @@ export class Successors {
    */
   replace(id: string): Promise<unknown> {
     const run = async (): Promise<boolean> =>
-      this.has(id) && (await edit(this.#scope.jobStore, id, succession));
+      this.groupsById.has(id) && (await edit(this.#scope.jobStore, id, succession));
     const running: Promise<unknown> = (this.#running.get(id)?.then(run, run) ?? run()).finally(
       () => this.#running.get(id) === running && this.#running.delete(id),
     );
@@ -88,13 +84,13 @@ export class Successors {
 
   /** Schedules a background `replace` for this id, if it has a successor. */
   check(id: string, delayMs = 0): void {
-    if (!this.#groupsById.has(id)) return;
+    if (!this.groupsById.has(id)) return;
     this.#toCheck.add(id);
     this.#task.wake(delayMs);
   }
 
   checkAll(): void {
-    for (const id of this.#groupsById.keys())
+    for (const id of this.groupsById.keys())
       this.check(id, this.#scope.rotation.maintenanceDelayMs);
   }
 

@@ -1,12 +1,17 @@
 /**
- * The main loop of a job queue worker: it claims waiting jobs, starts an `Attempt` for each, and
- * commits their outcomes.
+ * The main loop of a job queue worker. `#round` shows the whole life of a job:
  *
- * To claim a job is to move its key from `waiting/` to `active/WORKER/`. The worker has one _slot_
- * for each job that it may run concurrently. The loop has one commit in flight at a time. Each
- * commit stores the outcomes of finished attempts and claims as many jobs as there are free slots.
- * Nothing is prefetched, and jobs that finish together share a commit. This class decides when to
- * commit and how many jobs to request, and `ClaimCommitter` builds the commit.
+ *     claim    a commit moves the job's key from `waiting/` to `active/WORKER/CLAIM/`
+ *     run      an `Attempt` calls the handler, and ends with an outcome
+ *     finish   a later commit stores the outcome, and the worker emits its event
+ *
+ * The worker has one _slot_ for each job that it may run concurrently. The loop has one commit in
+ * flight at a time. Each commit stores the pending outcomes and claims as many jobs as there are
+ * free slots. Nothing is prefetched, and jobs that finish together share a commit.
+ *
+ * The loop knows nothing about limits, groups, etcd's tickets, poison jobs or a full store. Those
+ * are _policies_ (`policies.ts`), which attach _hooks_ to the named points in this file
+ * (`hooks.ts`). To follow an ordinary job, skip every line that mentions `hooks`.
  *
  * The loop is level-triggered. Events only update its state, and after each step `#stepInMs`
  * derives from that state when the next one is needed. A step therefore does not have to finish
@@ -18,128 +23,283 @@
  * failed commit or watch, the loop re-reads its jobs from the store (`#reconcile`).
  */
 
-import { checkSuccessors, moved } from '../changes.ts';
-import { isNewlyAdmitted } from '../groups/group-queue.ts';
-import type { PriorityGate } from '../groups/priority-gate.ts';
-import type { Check, JobStore, StoredJob } from '../job-store.ts';
+import type { Change as KeyChange } from '../../../for-features.ts';
+import { batchOf, checkSuccessors, moved, noReserve, reserve } from '../changes.ts';
+import { readHints } from '../groups/hints.ts';
+import type { Check, StoredJob } from '../job-store.ts';
 import { fencePath } from '../keys.ts';
 import { readRules } from '../rules.ts';
 import { Attempt, type AttemptParts } from './attempt.ts';
-import { ClaimCommitter } from './claim-committer.ts';
-import { type Isolation, isolationOf } from './isolation.ts';
-import { Limiter } from './limits/limiter.ts';
-import { ParkedAnnouncements } from './limits/parked.ts';
+import {
+  type Claim,
+  type ClaimResult,
+  type Commit,
+  type CommitResult,
+  capacityOf,
+  isContended,
+} from './commit.ts';
+import { Demand } from './demand.ts';
+import { anyApplies, around, type Hooks, hooksOf, type Policy, type PutBack } from './hooks.ts';
 import type { Listeners } from './listeners.ts';
 import type { Outcome } from './outcome.ts';
-import { PendingOutcomes } from './pending-outcomes.ts';
-import type { Presence } from './presence.ts';
+import { PendingOutcomes, type SentCommit } from './pending-outcomes.ts';
 import type { Rotation } from './rotation.ts';
 import type { Slots } from './slots.ts';
-import { fullStoreRetryMs, Task } from './task.ts';
-import { Throttle } from './throttle.ts';
+import { Task } from './task.ts';
 
 export interface ClaimParts extends Omit<AttemptParts, 'onEnd'> {
   readonly concurrency: number;
   readonly listeners: Listeners;
   readonly slots: Slots;
   readonly rotation: Rotation;
-  readonly priorityGate: PriorityGate;
 }
-
-/**
- * On etcd, how long to wait before checking again when the tickets of other workers cover all
- * waiting jobs (`tickets.ts`).
- */
-const ticketRecheckMs = 100;
 
 /** `drain` gives up after this many consecutive failed steps. */
 const drainFailuresMax = 3;
 
 export class ClaimLoop {
+  readonly demand: Demand = new Demand();
+  readonly outcomes: PendingOutcomes;
+  /**
+   * The number of the next claim. Each claim has its own key prefix, so the key of an active job is
+   * never reused.
+   */
+  serial = 0;
+  /** Whether a commit or the watch failed, so that the state in memory may differ from the store. */
+  needsReconcile = false;
   readonly #parts: AttemptParts & ClaimParts;
-  readonly #jobStore: JobStore;
-  readonly #presence: Presence;
+  readonly #hooks: Hooks;
   readonly #task: Task;
-  /** Periodically retries one _parked_ outcome, which a full store had no space for. */
-  readonly #unparking: Task;
-  readonly #limiter: Limiter;
-  readonly #parked: ParkedAnnouncements;
-  readonly #isolation: Isolation;
-  readonly #slots: Slots;
-  readonly #outcomes: PendingOutcomes;
-  readonly #committer: ClaimCommitter;
-  readonly #throttle: Throttle;
-  /**
-   * How long to wait before claiming jobs for a free slot. A value above 0 means that another
-   * worker has first pick of the new jobs, so this one checks with a read before it commits.
-   *
-   * Invariant: the value is `Infinity` only if the latest read or claim found no job that may
-   * start, or is still in flight, and neither the watch nor the limiter has called `wake` since it
-   * began.
-   */
-  #claimInMs = Infinity;
-  /** How many of the new jobs are assigned to this worker. It claims those without waiting. */
-  #share = 0;
-  /** Whether the last check left a job to another worker, with no claim since then. */
-  #hasLeftJob = false;
-  /**
-   * Whether the last commit failed because of another worker's claim. If so, the pending outcomes
-   * are committed without a claim.
-   */
-  #hasLostRace = false;
-  /**
-   * Whether a commit or the watch failed, so that the state in memory may differ from the store.
-   */
-  #needsReconcile = false;
-  /**
-   * The revision of the fence key that commits must check. `undefined` until the rules are read.
-   */
+  /** The path prefix of this worker's active jobs. */
+  readonly #activePath: string;
+  /** The revision of the fence key that commits must check. `undefined` until the rules are read. */
   #fence: Check | undefined;
-  #isPaused = false;
-  #failures = 0;
-  #onDrained: (() => void) | undefined;
+  /** Set by `drain`. `failures` counts the consecutive steps that failed with no job running. */
+  #draining: { readonly resolve: () => void; failures: number } | undefined;
 
-  constructor(parts: ClaimParts) {
-    const { jobStore, presence, slots } = parts;
-    this.#parts = {
-      ...parts,
-      onEnd: (attempt, outcome) => this.#handleAttemptEnd(attempt, outcome),
-    };
-    this.#jobStore = jobStore;
-    this.#presence = presence;
-    this.#slots = slots;
-    this.#task = new Task(presence, () => this.#step());
-    this.#unparking = new Task(presence, async () => {
-      this.#outcomes.unpark(1);
-      this.#task.wake();
+  constructor(parts: ClaimParts, policiesFor: (loop: ClaimLoop) => readonly Policy[]) {
+    this.#parts = { ...parts, onEnd: (attempt, outcome) => this.#endAttempt(attempt, outcome) };
+    this.outcomes = new PendingOutcomes(parts.jobStore);
+    this.#task = new Task(parts.presence, () => this.#step());
+    this.#activePath = `active/${parts.presence.name}/`;
+    this.#hooks = hooksOf(policiesFor(this));
+    parts.slots.onFree = () => this.requestStep();
+  }
+
+  /** Makes one commit, which finishes the jobs that have run and claims new ones, and runs those. */
+  async #round(): Promise<ClaimResult['kind']> {
+    const { jobStore, listeners } = this.#parts;
+    const hooks = this.#hooks;
+    if (listeners.reacting) await listeners.reacting;
+    // A finite delay means that another worker had first pick, so check whether any job is left.
+    const delayMs = this.#stepInMs;
+    if (delayMs > 0 && delayMs !== Infinity) await this.#checkForJobs();
+
+    // Decide what to store, and how many jobs to claim. An attempt that ends after this point waits
+    // for the next round.
+    const outcomes = hooks.beforeStore.find((hook) => hook.when())?.run() ?? this.outcomes.next();
+    const freeSlots = this.#freeSlots;
+    let wanted = this.demand.nextClaim(freeSlots, { hasOutcomes: outcomes.length > 0 });
+    for (const hook of hooks.defersClaim)
+      if (wanted > 0 && hook.when(outcomes) && (await hook.run(outcomes))) wanted = 0;
+    const restMs = this.demand.beginClaim({ wanted, freeSlots });
+    const { pending, parked } = this.outcomes;
+    const claim: Claim = { outcomes, wanted, pending: pending.length, parked: parked.length };
+    for (const hook of hooks.beforeClaim) if (hook.when(claim)) await hook.run(claim);
+    if (this.#isEmpty(outcomes.length, claim.wanted)) return 'skipped';
+
+    // Commit, finish the jobs whose outcomes were stored, and run the jobs that were claimed.
+    const commit = this.#build(claim);
+    const result = await around(hooks.aroundClaim, commit, async () => {
+      const sent = await around(hooks.aroundCommit, commit, () => this.#send(commit));
+      if (sent.kind !== 'committed') return sent;
+      for (const outcome of sent.stored) this.#finish(outcome);
+      const jobs = sent.claimed.map((entry) => jobStore.jobOf(entry));
+      return { ...sent, started: commit.limit > 0 ? await this.#run(jobs) : 0 };
     });
-    this.#outcomes = new PendingOutcomes(jobStore, presence, {
-      onLeave: (job) => parts.priorityGate.recordJobEnd(job),
-      onSpace: () => this.wake(),
-    });
-    this.#throttle = new Throttle({
-      concurrency: parts.concurrency,
-      signal: presence.signal,
-      onDue: () => this.wake(),
-    });
-    this.#parked = new ParkedAnnouncements(jobStore, presence, this.#outcomes);
-    this.#limiter = new Limiter(
-      { ...parts, parked: this.#parked },
-      {
-        onCapacity: () => this.#wakeInRotation(),
-        onDue: () => this.#task.wake(),
-      },
-    );
-    this.#committer = new ClaimCommitter({
-      ...parts,
-      limiter: this.#limiter,
-      outcomes: this.#outcomes,
-    });
-    this.#isolation = isolationOf(jobStore);
-    const onFree = (): void => this.#task.wake();
-    slots.onFree = onFree;
-    this.#isolation.listeners.add(onFree);
-    presence.signal.addEventListener('abort', () => this.#isolation.listeners.delete(onFree));
+
+    if (result.kind === 'outdated') this.invalidate();
+    else if (result.kind === 'overtaken') {
+      this.demand.recordOvertaken();
+      this.wakeInRotation();
+    } else if (result.hasMore) this.demand.raise(restMs);
+    return result.kind;
+  }
+
+  /** Builds the commit for a claim: the outcomes that fit, and the number of jobs to claim. */
+  #build(claim: Claim): Commit {
+    const { jobStore, presence } = this.#parts;
+    const fences = [presence, this.#fence as Check];
+    const isConcurrent = isContended(this.#parts);
+    const batch = batchOf(jobStore, claim.outcomes, { fences, isConcurrent });
+    let allowed = claim.wanted;
+    for (const hook of this.#hooks.capsClaim)
+      if (hook.when(claim, batch.count)) allowed = Math.min(allowed, hook.run(claim, batch.count));
+    const limit = Math.max(0, Math.min(allowed, capacityOf(this.#parts, batch, claim)));
+    const to = `${jobStore.prefix}${this.#activePath}${this.serial.toString(36)}/`;
+    if (limit > 0) this.serial += 1;
+    // A full store must accept claims and removals, but not job records that grow it.
+    const options = batch.bytes === 0 ? reserve : noReserve;
+    return { claim, batch, mayClaim: allowed > 0, limit, to, method: 'move', options };
+  }
+
+  /** Sends a commit. Its `move` is what claims the first waiting jobs. */
+  async #send(commit: Commit): Promise<CommitResult> {
+    const { jobStore } = this.#parts;
+    const { batch, limit, to, mayClaim } = commit;
+    if (this.#isEmpty(batch.count, limit)) return { kind: 'skipped', hasMore: mayClaim };
+    if (limit > 0 && commit.method !== 'named')
+      batch.write.move({ prefix: `${jobStore.prefix}waiting/`, limit }, to);
+    let sent: SentCommit;
+    try {
+      sent = await this.outcomes.commit(commit);
+    } catch (error) {
+      const hook = this.#hooks.onCommitError.find((one) => one.when(error, commit));
+      if (hook === undefined) throw error;
+      return hook.run(error, commit);
+    }
+    const { response, stored } = sent;
+    if (!response.succeeded) return { kind: 'outdated', response };
+    const { revision = 0, moved: claimed = [] } = response;
+    const hasMore = limit > 0 ? response.hasMore === true : mayClaim;
+    return { kind: 'committed', revision, stored, claimed, hasMore };
+  }
+
+  /**
+   * Starts an attempt for each claimed job, and returns to the queue those that must not start.
+   * Resolves to the number started.
+   */
+  async #run(jobs: readonly StoredJob[]): Promise<number> {
+    const { listeners, closing, presence, slots } = this.#parts;
+    const hooks = this.#hooks;
+    const putBack: PutBack = new Map();
+    for (const hook of hooks.afterClaim)
+      if (hook.when(jobs, putBack)) await hook.run(jobs, putBack);
+    if (listeners.reacting) await listeners.reacting;
+    let started = 0;
+    for (const job of jobs) {
+      if (putBack.has(job) || closing.aborted || presence.signal.aborted) {
+        this.outcomes.add(moved(job, putBack.get(job) ?? 'waiting'));
+        continue;
+      }
+      started += 1;
+      const attempt = new Attempt(job, this.#parts);
+      slots.take(attempt);
+      around(hooks.aroundStart, attempt, () => attempt.begin());
+    }
+    return started;
+  }
+
+  /**
+   * Frees the slot of an attempt, which triggers the round that stores its outcome. There is no
+   * outcome if the job was lost, or if `job.finish` has completed it.
+   */
+  #endAttempt(attempt: Attempt, outcome: Outcome | undefined): void {
+    if (outcome) this.outcomes.add(outcome);
+    else this.#finish({ job: attempt.stored });
+    this.#parts.slots.free(attempt);
+    for (const hook of this.#hooks.afterAttempt)
+      if (hook.when(attempt, outcome)) hook.run(attempt, outcome);
+  }
+
+  /** Handles a job that is no longer active. `onCommit` emits the event of its stored outcome. */
+  #finish({ job, onCommit }: Pick<Outcome, 'job' | 'onCommit'>): void {
+    for (const hook of this.#hooks.afterFinish) if (hook.when(job)) hook.run(job);
+    onCommit?.();
+  }
+
+  /** One run of the loop's task: gets up to date, makes a round, and schedules the next step. */
+  async #step(): Promise<void> {
+    const { slots, presence } = this.#parts;
+    try {
+      if (this.needsReconcile) await this.#reconcile();
+      else if (this.#fence === undefined) await this.#readRules();
+      for (const hook of this.#hooks.beforeStep) if (hook.when()) await hook.run();
+      // The retries in a full store belong to one step, because each separate step would reset the
+      // task's backoff and the count of failures.
+      while ((await this.#round()) === 'full')
+        if (this.#stepInMs > 0 || this.needsReconcile || presence.signal.aborted) break;
+      for (const hook of this.#hooks.afterStep) if (hook.when()) await hook.run();
+    } catch (error) {
+      this.invalidate();
+      const draining = this.#draining;
+      if (draining && slots.taken === 0 && ++draining.failures >= drainFailuresMax)
+        draining.resolve();
+      throw error;
+    }
+    if (this.#draining) this.#draining.failures = 0;
+    const delayMs = this.#stepInMs;
+    if (delayMs !== Infinity) this.#task.wake(delayMs);
+    else if (slots.taken === 0) this.#draining?.resolve();
+  }
+
+  /**
+   * How long until the current state needs another step. `Infinity` means not until an attempt
+   * finishes or the watch reports a job.
+   */
+  get #stepInMs(): number {
+    if (this.needsReconcile || this.outcomes.pending.length > 0) return 0;
+    if (anyApplies(this.#hooks.beforeStep)) return 0;
+    return this.#freeSlots > 0 ? this.demand.claimInMs : Infinity;
+  }
+
+  get #freeSlots(): number {
+    const { closing, concurrency, slots } = this.#parts;
+    const isStopped = closing.aborted || anyApplies(this.#hooks.blocksClaims);
+    return isStopped ? 0 : concurrency - slots.taken;
+  }
+
+  /** Whether a commit with this many outcomes and claims is not worth sending. */
+  #isEmpty(outcomes: number, claims: number): boolean {
+    return outcomes === 0 && claims === 0 && !anyApplies(this.#hooks.forcesCommit);
+  }
+
+  async #checkForJobs(): Promise<void> {
+    const count = await this.demand.check(this.#parts.jobStore);
+    if (count === 0) return;
+    const hook = this.#hooks.onJobsFound.find((one) => one.when(count));
+    this.demand.raise(hook ? await hook.run(count) : 0);
+  }
+
+  /**
+   * Reads the stored state that switches policies on. The fence is read first, so that if that
+   * state is outdated, the fence revision is too, and the next commit fails.
+   */
+  async #readRules(): Promise<void> {
+    const { jobStore } = this.#parts;
+    const { key, revision } = await jobStore.read(fencePath);
+    const [rules, hints] = await Promise.all([readRules(jobStore), readHints(jobStore)]);
+    this.#fence = { key, revision };
+    for (const hook of this.#hooks.onRules) if (hook.when(rules, hints)) hook.run(rules, hints);
+  }
+
+  /**
+   * Resynchronizes with the store. Rewriting the worker's key first ensures that no earlier claim
+   * can still commit. The worker then aborts attempts whose job is gone, and starts any claimed job
+   * that it did not know about.
+   */
+  async #reconcile(): Promise<void> {
+    const { jobStore, presence, slots } = this.#parts;
+    this.needsReconcile = false;
+    // A step that was in progress may have consumed the wake-up while it still used the old rules.
+    this.demand.raise();
+    this.outcomes.unpark();
+    await presence.renew();
+    await this.#readRules();
+    const dropReplaced = await checkSuccessors(jobStore, this.outcomes.pending);
+    // Collect the known jobs before the read. A job that finishes during the read is still in its
+    // result, and must not be started again.
+    const known = new Set(slots.attempts.map(({ stored }) => stored.key));
+    for (const { job } of this.outcomes.pending) known.add(job.key);
+    const jobs = await jobStore.jobs({ prefix: this.#activePath });
+    const owned = new Set(jobs.map(({ key }) => key));
+    const missing = slots.attempts.filter(({ stored }) => !owned.has(stored.key));
+    await Promise.all(missing.map((attempt) => attempt.handleMissingKey()));
+    const gone = this.outcomes.keepOnly(owned, dropReplaced);
+    for (const { outcome } of gone) this.#finish({ job: outcome.job });
+    await Promise.all(gone.map(({ outcome, wasSent }) => outcome.onGone?.(wasSent)));
+    for (const hook of this.#hooks.onReconcile) if (hook.when()) await hook.run();
+    await this.#run(jobs.filter(({ key }) => !known.has(key)));
   }
 
   /**
@@ -147,9 +307,18 @@ export class ClaimLoop {
    * more after `delayMs`, which lets other workers go first.
    */
   wake(delayMs = 0, share = 0): void {
-    this.#claimInMs = Math.min(this.#claimInMs, delayMs);
-    this.#share += share;
+    this.demand.raise(delayMs, share);
     this.#task.wake(share > 0 ? 0 : delayMs);
+  }
+
+  /** Like `wake`, with a delay that differs for each worker, so that they do not claim together. */
+  wakeInRotation(): void {
+    this.wake(this.#parts.rotation.claimDelayMs(this.serial));
+  }
+
+  /** Makes the loop take a step, without suggesting that new jobs are waiting. */
+  requestStep(): void {
+    this.#task.wake();
   }
 
   /**
@@ -157,27 +326,17 @@ export class ClaimLoop {
    * re-reads them.
    */
   invalidate(): void {
-    this.#needsReconcile = true;
-    this.#parked.mustRead = true;
+    this.needsReconcile = true;
     this.wake();
   }
 
-  /** Handles a write to the fence key: a rule changed, or a running job was cancelled. */
-  handleFence(revision: number): void {
-    if (this.#fence === undefined || revision > this.#fence.revision) this.invalidate();
-  }
-
-  /** Handles another worker returning unused starts to the rate limit. */
-  handleRefund(): void {
-    if (this.#limiter.isThrottled) this.#wakeInRotation();
-  }
-
   /**
-   * Handles a worker announcing that some of its active jobs are not running (`limits/parked.ts`).
+   * Handles a change that the worker's watch has reported. A write to the fence key means that a
+   * rule changed, or that a running job was cancelled.
    */
-  handleParked(): void {
-    this.#parked.mustRead = true;
-    if (this.#limiter.isScarce) this.#wakeInRotation();
+  handleKeyChange(path: string, change: KeyChange): void {
+    if (path === fencePath && change.revision > (this.#fence?.revision ?? 0)) this.invalidate();
+    for (const hook of this.#hooks.onKeyChange) if (hook.when(path, change)) hook.run(path, change);
   }
 
   /**
@@ -185,10 +344,10 @@ export class ClaimLoop {
    * except for those that a full store has no space for.
    */
   drain(): Promise<void> {
-    this.#outcomes.beginClosing();
-    for (const attempt of this.#slots.attempts) if (!attempt.hasBegun) attempt.requeue();
+    this.outcomes.unpark();
+    for (const attempt of this.#parts.slots.attempts) if (!attempt.hasBegun) attempt.requeue();
     return new Promise((resolve) => {
-      this.#onDrained = resolve;
+      this.#draining = { resolve, failures: 0 };
       this.#task.wake();
     });
   }
@@ -198,225 +357,7 @@ export class ClaimLoop {
    * unless another worker takes their jobs over first.
    */
   async abandon(reason: Error): Promise<void> {
-    for (const attempt of this.#slots.attempts) attempt.lose(reason);
-    await this.#outcomes.abandon();
-  }
-
-  /**
-   * Wakes the loop after a delay that differs for each worker, so that they do not all claim
-   * together.
-   */
-  #wakeInRotation(): void {
-    this.wake(this.#parts.rotation.claimDelayMs(this.#committer.serial));
-  }
-
-  async #step(): Promise<void> {
-    const { priorityGate, closing } = this.#parts;
-    try {
-      if (this.#needsReconcile) await this.#reconcile();
-      else if (this.#fence === undefined) await this.#readRules();
-      if (priorityGate.stopped.length > 0) await priorityGate.freeStopped();
-      await this.#claimWhatFits();
-      if (this.#outcomes.parked.length > 0) await this.#handleParkedOutcomes();
-      if (this.#limiter.mustSettle(closing.aborted)) {
-        await this.#limiter.settle(!closing.aborted && !this.#isPaused);
-      }
-      this.#failures = 0;
-    } catch (error) {
-      this.invalidate();
-      if (this.#onDrained && this.#slots.taken === 0) this.#failures += 1;
-      if (this.#failures >= drainFailuresMax) this.#onDrained?.();
-      throw error;
-    }
-    const delayMs = this.#stepInMs;
-    if (delayMs !== Infinity) this.#task.wake(delayMs);
-    else if (this.#slots.taken === 0) this.#onDrained?.();
-  }
-
-  /**
-   * Handles outcomes that a full store has no space for: schedules a retry and, under `activeMax`,
-   * tells the other workers that those jobs are not running.
-   */
-  async #handleParkedOutcomes(): Promise<void> {
-    this.#unparking.wake(fullStoreRetryMs);
-    if (this.#needsReconcile || !(this.#limiter.isScarce || this.#limiter.isAmple)) return;
-    const running = this.#slots.attempts.flatMap((one) => (one.hasFinished ? [] : one.stored));
-    await this.#parked.announce(this.#committer.serial, running);
-  }
-
-  /**
-   * How long until the current state needs another step. `Infinity` means not until an attempt
-   * finishes or the watch reports a job.
-   */
-  get #stepInMs(): number {
-    if (this.#needsReconcile || this.#outcomes.pending.length > 0) return 0;
-    if (this.#parts.priorityGate.stopped.length > 0) return 0;
-    if (this.#freeSlots <= 0) return Infinity;
-    return this.#share > 0 ? 0 : this.#claimInMs;
-  }
-
-  get #freeSlots(): number {
-    const { closing, concurrency } = this.#parts;
-    const isStopped = closing.aborted || this.#isPaused || this.#isolation.isHeld;
-    return isStopped ? 0 : concurrency - this.#slots.taken;
-  }
-
-  /**
-   * Commits, and immediately retries with a smaller commit each time a full store rejects it. The
-   * retries belong to one step, because each separate step would reset the backoff and `#failures`.
-   */
-  async #claimWhatFits(): Promise<void> {
-    for (;;) {
-      const { rejections } = this.#outcomes;
-      await this.#claim();
-      const isOver = this.#stepInMs > 0 || this.#needsReconcile || this.#presence.signal.aborted;
-      if (isOver || rejections === this.#outcomes.rejections) return;
-    }
-  }
-
-  async #claim(): Promise<void> {
-    const { listeners } = this.#parts;
-    if (listeners.reacting) await listeners.reacting;
-    // A finite delay means that another worker had first pick, so check whether any job is left.
-    const delayMs = this.#stepInMs;
-    if (delayMs > 0 && delayMs !== Infinity) await this.#checkForJobs();
-    // An attempt that finishes after this point frees a slot that `wanted` does not include.
-    const outcomes = this.#outcomes.next();
-    const free = this.#freeSlots;
-    let wanted = this.#wanted;
-    this.#hasLostRace = false;
-    const commitsFirst = wanted > 0 && this.#parts.priorityGate.mustCommitBeforeClaim(outcomes);
-    if (commitsFirst && (await commitsFirst)) wanted = 0;
-    // If this worker claims only its share, the other workers get first pick of the remaining jobs.
-    const restMs = wanted < free ? this.#claimInMs : 0;
-    if (wanted > 0) [this.#claimInMs, this.#share, this.#hasLeftJob] = [Infinity, 0, false];
-    const waitingForSpace = this.#outcomes.waitingForSpace + this.#parts.rotation.orphans;
-    wanted = Math.min(wanted, this.#throttle.allowance(waitingForSpace));
-    const result = await this.#committer.run({
-      outcomes,
-      wanted,
-      fence: this.#fence as Check,
-      startJobs: (jobs) => this.#startClaimed(jobs),
-    });
-    if (result === 'more') this.#claimInMs = Math.min(this.#claimInMs, restMs);
-    else if (result === 'promised') this.#claimInMs = Math.min(this.#claimInMs, ticketRecheckMs);
-    else if (result === 'outdated') this.invalidate();
-    else if (result === 'overtaken') {
-      this.#hasLostRace = true;
-      this.#wakeInRotation();
-    }
-  }
-
-  /**
-   * How many jobs to claim now. While other workers have first pick, this one claims only its
-   * share, unless it has outcomes to commit anyway.
-   */
-  get #wanted(): number {
-    const hasEndings = this.#outcomes.pending.length > 0;
-    if (this.#claimInMs === Infinity || (hasEndings && this.#hasLostRace)) return 0;
-    return this.#claimInMs === 0 || hasEndings
-      ? this.#freeSlots
-      : Math.min(this.#freeSlots, this.#share);
-  }
-
-  /**
-   * Checks with a read whether any job is waiting, which is cheaper than a commit that finds
-   * nothing.
-   *
-   * If the watch reports a new job during the read, a single result is probably that job, which
-   * another worker is about to claim. It is therefore left for the next check. It may be an older
-   * job after all, so the next check never leaves one.
-   */
-  async #checkForJobs(): Promise<void> {
-    this.#claimInMs = Infinity;
-    const { length } = await this.#jobStore.paths({ prefix: 'waiting/', limit: 2 });
-    this.#hasLeftJob = length === 1 && this.#claimInMs !== Infinity && !this.#hasLeftJob;
-    if (length === 0 || this.#hasLeftJob) return;
-    const delayMs = (await this.#committer.isAllPromised(length)) ? ticketRecheckMs : 0;
-    this.#claimInMs = Math.min(this.#claimInMs, delayMs);
-  }
-
-  /**
-   * Reads the paused state, the limits, and the hints that tell `PriorityGate` which checks it can
-   * skip. The fence is read first, so that if they are outdated, the fence revision is too, and the
-   * next commit fails.
-   */
-  async #readRules(): Promise<void> {
-    const { key, revision } = await this.#jobStore.read(fencePath);
-    const [rules] = await Promise.all([
-      readRules(this.#jobStore),
-      this.#parts.priorityGate.readHints(),
-    ]);
-    this.#fence = { key, revision };
-    this.#isPaused = rules.isPaused === true;
-    this.#limiter.setRules(rules);
-  }
-
-  /**
-   * Resynchronizes with the store. Rewriting the worker's key first ensures that no earlier claim
-   * can still commit. The worker then aborts attempts whose job is gone, and starts any claimed job
-   * that it did not know about.
-   */
-  async #reconcile(): Promise<void> {
-    this.#needsReconcile = false;
-    // A step that was in progress may have consumed the wake-up while it still used the old rules.
-    this.#claimInMs = 0;
-    this.#outcomes.unpark();
-    await this.#presence.renew();
-    await this.#readRules();
-    const dropReplaced = await checkSuccessors(this.#jobStore, this.#outcomes.pending);
-    // Collect the known jobs before the read. A job that finishes during the read is still in its
-    // result, and must not be started again.
-    const known = new Set(this.#slots.attempts.map(({ stored }) => stored.key));
-    for (const { job } of this.#outcomes.pending) known.add(job.key);
-    const jobs = await this.#jobStore.jobs({ prefix: this.#committer.path });
-    const owned = new Set(jobs.map(({ key }) => key));
-    const missing = this.#slots.attempts.filter(({ stored }) => !owned.has(stored.key));
-    await Promise.all(missing.map((attempt) => attempt.handleMissingKey()));
-    await this.#outcomes.keepOnly(owned, dropReplaced);
-    await this.#parts.priorityGate.readStopping();
-    this.#parts.priorityGate.forgetLastClaim();
-    await this.#startClaimed(jobs.filter(({ key }) => !known.has(key)));
-  }
-
-  /**
-   * Starts an attempt for each claimed job, and returns to the queue those that must not start.
-   * Resolves to the number started.
-   */
-  async #startClaimed(jobs: readonly StoredJob[]): Promise<number> {
-    const { listeners, closing } = this.#parts;
-    const checking = this.#parts.priorityGate.recordClaim(jobs);
-    const isOutrankedAt = checking ? await checking : [];
-    const isDisplacedAt = jobs.some(isNewlyAdmitted)
-      ? await this.#parts.priorityGate.displacedAmong(jobs)
-      : [];
-    if (listeners.reacting) await listeners.reacting;
-    let count = 0;
-    for (const [at, job] of jobs.entries()) {
-      const mustYield = isDisplacedAt[at] || isOutrankedAt[at];
-      if (mustYield || closing.aborted || this.#presence.signal.aborted) {
-        this.#outcomes.pending.push(moved(job, isDisplacedAt[at] ? 'blocked' : 'waiting'));
-        continue;
-      }
-      count += 1;
-      const attempt = new Attempt(job, this.#parts);
-      this.#slots.take(attempt);
-      this.#isolation.enter(attempt);
-    }
-    this.#throttle.recordStarts(count);
-    return count;
-  }
-
-  #handleAttemptEnd(attempt: Attempt, outcome: Outcome | undefined): void {
-    this.#isolation.leave(attempt);
-    if (outcome) this.#outcomes.pending.push(outcome);
-    else this.#parts.priorityGate.recordJobEnd(attempt.stored);
-    // When workers compete for `activeMax`, claim immediately, so that the commit that frees
-    // capacity also uses it.
-    if (this.#limiter.isScarce) this.#claimInMs = 0;
-    const isRemoved =
-      (outcome?.isCompleted || attempt.hasFinished) && !attempt.stored.record.keepMs;
-    if (isRemoved && this.#throttle.recordFreedSpace()) this.#claimInMs = 0;
-    this.#slots.free(attempt);
+    for (const attempt of this.#parts.slots.attempts) attempt.lose(reason);
+    await this.outcomes.abandon();
   }
 }

@@ -20,7 +20,7 @@ import { callback, checkOption } from '../../../base/options/options.ts';
 import { runInScope, type Scope } from '../../../base/runtime/scope.ts';
 import { onAbort } from '../../../base/time/on-abort.ts';
 import { asJoined, outcomeClaimedBy, type Transaction } from '../../../for-features.ts';
-import { type Cancel, nowMs, startRealTimer } from '../../shared/ambient.ts';
+import { nowMs, startRealTimer } from '../../shared/ambient.ts';
 import { checkCallOptions } from '../../shared/arguments.ts';
 import { pendingCallsOf } from '../../shared/transactions.ts';
 import { isStoreFull, moved, noReserve, reserve, shrinkToFit } from '../changes.ts';
@@ -219,18 +219,14 @@ export class FinishTransaction {
    * closing worker does not wait, and returns the job to the queue.
    */
   async #waitForSpace(rejection: unknown, endMs: number, signal?: AbortSignal): Promise<void> {
-    const listeners: Disposable[] = [];
-    let cancelTimeout: Cancel | undefined;
+    const cleanup = new DisposableStack();
     const wait = new Promise<void>((resolve, reject) => {
       void waitForReserve(this.#jobStore, this.#presence, rejection).then(resolve);
       for (const one of [this.#closing, this.#owner.signal, signal])
-        if (one) listeners.push(onAbort(one, resolve));
+        if (one) cleanup.use(onAbort(one, resolve));
       if (endMs !== Infinity)
-        cancelTimeout = startRealTimer(Math.max(0, endMs - nowMs()), () => reject(rejection));
-    }).finally(() => {
-      cancelTimeout?.();
-      for (const listener of listeners) listener[Symbol.dispose]();
-    });
+        cleanup.defer(startRealTimer(Math.max(0, endMs - nowMs()), () => reject(rejection)));
+    }).finally(() => cleanup.dispose());
     await this.#owner.withoutTimeout(wait);
     this.#owner.checkOwned();
     if (this.#closing.aborted) this.#owner.withdraw(this.#closing.reason);

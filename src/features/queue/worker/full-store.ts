@@ -109,9 +109,7 @@ export function waitForReserve(
       !(await probeReserve(jobStore, presence).catch(() => true))
     );
   };
-  const running = polls.get(presence) ?? poll().finally(() => polls.delete(presence));
-  polls.set(presence, running);
-  return running;
+  return polls.getOrInsertComputed(presence, () => poll().finally(() => polls.delete(presence)));
 }
 
 /**

@@ -4,10 +4,11 @@
  * against a job's last attempt only if that job was running alone. Jobs that allow fewer than three
  * attempts are exempt, and never get an extra run.
  *
- * Every attempt (one run of a job's handler) starts through `Isolation.enter`. All workers that use
- * the same store in this thread share one `Isolation`. If a last attempt is alone, an `alone/…` key
- * records that for crash recovery. The key is written before the handler starts, and deleted before
- * any other handler starts.
+ * A job's last attempt (one run of its handler) starts through `Isolation.enqueue`, and so does
+ * every other attempt until the isolation is idle again. All workers that use the same store in
+ * this thread share one `Isolation`. If a last attempt is alone, an `alone/…` key records that for
+ * crash recovery. The key is written before the handler starts, and deleted before any other
+ * handler starts.
  *
  * Usually a last attempt is alone only by coincidence. But a _suspect_, which is a job that was
  * involved in several crashes, waits until it is alone and then holds other jobs back. Both waits
@@ -22,6 +23,7 @@ import { isRepeatableLastAttempt } from '../writer.ts';
 /** An attempt that is waiting to start. */
 export interface IsolatedAttempt {
   readonly stored: { readonly record: JobRecord };
+  readonly hasBegun: boolean;
   begin(): void;
   /** Writes or deletes the key that records that the job is running alone. Never rejects. */
   setAloneKey(isAlone: boolean): Promise<void>;
@@ -35,25 +37,34 @@ const suspicion = { losses: 3, holdMs: 15_000 } as const;
 
 const isolations = new WeakMap<object, Isolation>();
 
-export function isolationOf({ traits: { client } }: JobStore): Isolation {
-  const isolation = isolations.get(client) ?? new Isolation();
-  isolations.set(client, isolation);
-  return isolation;
+/** Returns the store's isolation in this thread. `attempts` is its `Slots.inThread`. */
+export function isolationOf(jobStore: JobStore, attempts: ReadonlySet<IsolatedAttempt>): Isolation {
+  const create = (): Isolation => new Isolation(attempts);
+  return isolations.getOrInsertComputed(jobStore.traits.client, create);
 }
 
 export class Isolation {
+  /**
+   * - `idle`: no attempt is queued or marked, so an ordinary attempt may start directly.
+   * - `starting`: `#startWaiting` is working through the queue.
+   * - `marked`: no attempt is queued, but an `alone/…` key may exist.
+   */
+  state: 'idle' | 'starting' | 'marked' = 'idle';
   /** Callbacks to run when jobs are no longer held back. */
   readonly listeners: Set<() => void> = new Set();
-  readonly #running = new Set<IsolatedAttempt>();
+  /** The attempts that occupy a slot of any of the workers, whether queued or running. */
+  readonly #attempts: ReadonlySet<IsolatedAttempt>;
   #waiting: IsolatedAttempt[] = [];
   /** The attempt whose `alone/…` key may exist, even if the attempt has finished. */
   #marked: IsolatedAttempt | undefined;
   /** Cancels the timer of the hold. Set while the marked attempt is holding the others back. */
   #hold: Cancel | undefined;
-  /** Whether `#startWaiting` is running. */
-  #isStarting = false;
   /** Rechecks the condition that `#startWaiting` is waiting for, if any. */
   #onChange: (() => void) | undefined;
+
+  constructor(attempts: ReadonlySet<IsolatedAttempt>) {
+    this.#attempts = attempts;
+  }
 
   /**
    * Whether a suspect prevents other jobs from starting, in which case workers should not claim
@@ -63,20 +74,15 @@ export class Isolation {
     return this.#hold !== undefined || this.#waiting.some(holdMsOf);
   }
 
-  /**
-   * Starts an attempt. An ordinary attempt starts immediately. A last attempt, or one that has to
-   * wait for a job that runs alone, is queued first.
-   */
-  enter(attempt: IsolatedAttempt): void {
-    if (this.#isStarting || this.#marked || isRepeatableLastAttempt(attempt.stored.record)) {
-      this.#waiting.push(attempt);
-      if (!this.#isStarting) void this.#startWaiting();
-    } else this.#begin(attempt);
+  /** Queues an attempt, and starts it as soon as it may run. */
+  enqueue(attempt: IsolatedAttempt): void {
+    this.#waiting.push(attempt);
+    if (this.state !== 'starting') void this.#startWaiting();
   }
 
-  /** Removes an attempt that has finished, or that will never start. */
+  /** Handles an attempt that has released its slot, whether or not it has started. */
   leave(attempt: IsolatedAttempt): void {
-    if (!this.#running.delete(attempt)) this.#dequeue(attempt);
+    if (this.#waiting.includes(attempt)) this.#dequeue(attempt);
     if (attempt === this.#marked) this.#endHold();
     this.#onChange?.();
   }
@@ -93,8 +99,8 @@ export class Isolation {
    * An attempt can leave the queue during any wait, so each stage checks the queue again.
    */
   async #startWaiting(): Promise<void> {
-    this.#isStarting = true;
-    // Yield once, so that all jobs of one claim have entered before deciding whether one is alone.
+    this.state = 'starting';
+    // Yield once, so that all jobs of one claim are queued before deciding whether one is alone.
     await undefined;
     // Once one suspect has timed out while waiting to be alone, the others in the queue skip stage
     // 2.
@@ -111,7 +117,11 @@ export class Isolation {
       if (this.#shouldMark(next, holdMs)) await this.#mark(next);
       if (this.#waiting.includes(next)) this.#beginQueued(next, holdMs);
     }
-    this.#isStarting = false;
+    this.state = this.#marked ? 'marked' : 'idle';
+  }
+
+  get #isAnyRunning(): boolean {
+    return this.#attempts.values().some((attempt) => attempt.hasBegun);
   }
 
   /** Waits until the marked attempt no longer holds the others back, or the queue is empty. */
@@ -124,7 +134,7 @@ export class Isolation {
    * passes first.
    */
   #untilAlone(suspect: IsolatedAttempt, ms: number): Promise<boolean> {
-    return this.#until(() => this.#running.size === 0 || !this.#waiting.includes(suspect), ms);
+    return this.#until(() => !this.#isAnyRunning || !this.#waiting.includes(suspect), ms);
   }
 
   /**
@@ -132,7 +142,7 @@ export class Isolation {
    * back, it must be the only one in the queue.
    */
   #shouldMark(attempt: IsolatedAttempt, holdMs: number): boolean {
-    const isAlone = this.#running.size === 0 && (holdMs > 0 || this.#waiting.length === 1);
+    const isAlone = !this.#isAnyRunning && (holdMs > 0 || this.#waiting.length === 1);
     if (!isAlone || !this.#waiting.includes(attempt)) return false;
     return isRepeatableLastAttempt(attempt.stored.record);
   }
@@ -162,11 +172,6 @@ export class Isolation {
   #beginQueued(attempt: IsolatedAttempt, holdMs: number): void {
     if (this.#marked && holdMs > 0) this.#hold = startRealTimer(holdMs, () => this.#endHold());
     this.#dequeue(attempt);
-    this.#begin(attempt);
-  }
-
-  #begin(attempt: IsolatedAttempt): void {
-    this.#running.add(attempt);
     attempt.begin();
   }
 

@@ -1,169 +1,106 @@
 /**
  * A job queue worker's buffer of attempt outcomes (completed, failed, snoozed or requeued) that are
- * not committed yet.
+ * not stored yet. The job of such an outcome is still active in the store.
  *
- * The worker's main loop (`claim-loop.ts`) takes outcomes with `next`, packs them into a batch, and
- * sends it through `commit`. When a commit succeeds, its outcomes leave the buffer and their events
- * are emitted.
+ * The worker's main loop (`claim-loop.ts`) adds an outcome when an attempt ends, and stores the
+ * oldest ones with each commit. Every outcome is in exactly one of two lists:
  *
- * Most of this file handles a full store. After a rejection, the commit is retried with less detail
- * about each job (`full-store.ts`), and then with one job per commit. An outcome that still does
- * not fit is _parked_: it stays in memory while its job stays active in the store, and is retried
- * later.
+ *     add ──> pending ── commit ──> stored
+ *              │   ^
+ *         park v   │ unpark
+ *              parked
+ *
+ * An outcome is _parked_ only if a full store has no space for it (`full-store-fallback.ts`).
  */
 
 import { type MoveResult, outcomeClaimedBy } from '../../../for-features.ts';
-import {
-  type Batch,
-  checkSuccessors,
-  commitAll,
-  growsPermanently,
-  isFailure,
-  isStoreFull,
-  movedAsIs,
-  noReserve,
-  permanentReserve,
-  reserve,
-  reserveFor,
-} from '../changes.ts';
-import type { JobStore, StoredJob } from '../job-store.ts';
+import { checkSuccessors, commitAll } from '../changes.ts';
+import type { JobStore } from '../job-store.ts';
 import { observedCommit } from '../simulation-hooks.ts';
-import { type Detail, fullStoreError, losesResult, withDetail } from './full-store.ts';
+import type { Commit } from './commit.ts';
 import type { Outcome } from './outcome.ts';
-import type { Presence } from './presence.ts';
 
-interface OutcomeCallbacks {
-  /** Called when a job is no longer active. */
-  readonly onLeave: (job: StoredJob) => void;
-  /** Called when the store has space for parked outcomes again. */
-  readonly onSpace: () => void;
+/** The store's response to a commit, and the outcomes that the commit has stored. */
+export interface SentCommit {
+  readonly response: Partial<MoveResult>;
+  readonly stored: readonly Outcome[];
+}
+
+/** An outcome whose job is gone. `wasSent` means that this worker's commit may have stored it. */
+interface GoneOutcome {
+  readonly outcome: Outcome;
+  readonly wasSent: boolean;
 }
 
 export class PendingOutcomes {
-  /** The outcomes to commit, oldest first. */
+  /**
+   * The outcomes to store, oldest first. A commit contains the first ones, so they must stay in
+   * place until its response arrives.
+   */
   pending: Outcome[] = [];
-  /**
-   * The outcomes that do not fit even into the store's reserved space. Their jobs stay active, but
-   * do not count against the worker's `concurrency`.
-   */
-  parked: Outcome[] = [];
-  /** How many commits a full store has rejected. */
-  rejections = 0;
-  /**
-   * Whether the worker is closing. Outcomes that are parked from then on are left to crash recovery
-   * by another worker.
-   */
-  #isClosing = false;
+  /** The outcomes that commits leave out. They do not count against the worker's `concurrency`. */
+  readonly parked: Outcome[] = [];
   readonly #jobStore: JobStore;
-  readonly #presence: Presence;
-  readonly #events: OutcomeCallbacks;
-  /** The keys of jobs that were part of a commit whose outcome is unknown. */
+  /** The keys of the jobs in commits that threw, but that the store may have applied. */
   readonly #inDoubt = new Set<string>();
-  /**
-   * How much detail the next commit stores: `whole` is everything, `short` drops results and
-   * progress and shortens errors, and `bare` may shorten errors further. A `bare` commit has only
-   * one outcome, so that the store counts it as a small write, which may use more of the reserved
-   * space.
-   */
-  #detail: Detail = 'whole';
-  /**
-   * How many more single-job commits to make before returning to full detail. The detail stays
-   * `bare` for all jobs of the rejected commit.
-   */
-  #singlesLeft = 0;
-  /** The store's error that caused the detail to be reduced. */
-  #rejection: unknown;
-  /** Whether outcomes were parked and reported, and some of them are still uncommitted. */
-  #isWaitingForSpace = false;
 
-  constructor(jobStore: JobStore, presence: Presence, events: OutcomeCallbacks) {
+  constructor(jobStore: JobStore) {
     this.#jobStore = jobStore;
-    this.#presence = presence;
-    this.#events = events;
   }
 
-  /** The maximum number of outcomes in the next commit, and of jobs that it may claim. */
-  get limit(): number {
-    return this.#detail === 'bare' ? 1 : Infinity;
+  add(outcome: Outcome): void {
+    this.pending.push(outcome);
   }
 
-  /** The number of outcomes that are waiting for space, including those that are being retried. */
-  get waitingForSpace(): number {
-    return this.#isWaitingForSpace
-      ? this.parked.length + this.pending.filter(needsSpace).length
-      : 0;
-  }
-
-  /** Returns the first pending outcomes, reduced to the level of detail for the next commit. */
+  /** Returns the outcomes for the next commit. */
   next(): Outcome[] {
-    // Outcomes that free space must not wait behind one that needs space.
-    if (this.#detail === 'bare') this.pending.sort((a, b) => commitOrderOf(a) - commitOrderOf(b));
-    return this.pending.slice(0, this.limit).map((one) => withDetail(one, this.#detail));
+    return [...this.pending];
   }
 
-  /**
-   * Commits a batch that was built from `changes`, which must come from `next`. Resolves to
-   * `undefined` if the store is full, in which case the caller should retry, because a smaller
-   * commit may fit.
-   */
-  async commit(
-    batch: Batch,
-    changes: readonly Outcome[],
-  ): Promise<Partial<MoveResult> | undefined> {
+  /** Sends a commit. If it succeeds, its outcomes leave the buffer. */
+  async commit({ claim, batch, options }: Commit): Promise<SentCommit> {
     const { write, count } = batch;
-    let result: Partial<MoveResult>;
+    const changes = claim.outcomes;
     try {
-      const commit = write.commit(this.#reserveFor(batch, changes));
-      result = await observedCommit(this.#jobStore, { changes, count }, commit);
+      const response = await observedCommit(
+        this.#jobStore,
+        { changes, count },
+        write.commit(options),
+      );
+      return { response, stored: response.succeeded ? this.pending.splice(0, count) : [] };
     } catch (error) {
-      if (outcomeClaimedBy(error) !== 'rejected') {
+      if (outcomeClaimedBy(error) !== 'rejected')
         for (const { job } of changes.slice(0, count)) this.#inDoubt.add(job.key);
-      }
-      this.#reduce(error);
-      return undefined;
+      throw error;
     }
-    if (!result.succeeded) return result;
-    const done = this.pending.splice(0, count);
-    if (done.some((one) => losesResult(one, this.#detail)))
-      this.#presence.report(fullStoreError(this.#jobStore, 'result', this.#rejection));
-    if (this.#detail !== 'bare' || --this.#singlesLeft <= 0) this.#detail = 'whole';
-    if (this.#isWaitingForSpace) this.#resumeAfter(done);
-    for (const { job, onCommit } of done) {
-      this.#events.onLeave(job);
-      onCommit?.();
-    }
-    return result;
   }
 
-  /**
-   * Moves `count` parked outcomes back to the pending ones, to be retried. If one of them fits, all
-   * the others are unparked too.
-   */
+  /** Parks the pending outcomes that match. No commit may be in flight. */
+  park(matches: (outcome: Outcome) => boolean): void {
+    this.parked.push(...this.pending.filter(matches));
+    this.pending = this.pending.filter((outcome) => !matches(outcome));
+  }
+
+  /** Makes the first `count` parked outcomes pending again. */
   unpark(count: number = Infinity): void {
     this.pending.push(...this.parked.splice(0, count));
   }
 
-  beginClosing(): void {
-    this.#isClosing = true;
-    this.unpark();
-  }
-
   /**
-   * Drops the outcomes whose job is not among the `owned` keys, and emits their events. Applies
-   * `update` to the rest.
+   * Removes and returns the pending outcomes whose job is not among the `owned` keys, and applies
+   * `update` to the others. No earlier commit may still be applied after `owned` was read.
    */
-  async keepOnly(owned: ReadonlySet<string>, update: (one: Outcome) => Outcome): Promise<void> {
-    this.#detail = 'whole';
-    const gone = this.pending.filter(({ job }) => !owned.has(job.key));
+  keepOnly(owned: ReadonlySet<string>, update: (outcome: Outcome) => Outcome): GoneOutcome[] {
+    const gone = this.pending
+      .filter(({ job }) => !owned.has(job.key))
+      .map((outcome) => ({ outcome, wasSent: this.#inDoubt.has(outcome.job.key) }));
     this.pending = this.pending.filter(({ job }) => owned.has(job.key)).map(update);
-    for (const { job } of gone) this.#events.onLeave(job);
-    const events = gone.map(({ job, onGone }) => onGone?.(this.#inDoubt.has(job.key)));
     this.#inDoubt.clear();
-    await Promise.all(events);
+    return gone;
   }
 
   /**
-   * Tries to commit all outcomes after the worker has lost its lease. The commit fails if another
+   * Tries to store all outcomes after the worker has lost its lease. The commit fails if another
    * worker takes the jobs over first.
    */
   async abandon(): Promise<void> {
@@ -171,65 +108,4 @@ export class PendingOutcomes {
     const outcomes = this.pending.splice(0);
     await commitAll(this.#jobStore, outcomes.map(await checkSuccessors(this.#jobStore, outcomes)));
   }
-
-  #reserveFor(batch: Batch, changes: readonly Outcome[]): typeof reserve {
-    if (batch.bytes === 0) return reserve;
-    if (this.#detail === 'whole') return noReserve;
-    if (this.#detail === 'short') return permanentReserve;
-    return reserveFor(batch, changes);
-  }
-
-  /**
-   * Handles a failed commit. If the store is full, lowers the detail by one level, or parks the
-   * outcomes if it is already at the lowest. Rethrows any other error.
-   */
-  #reduce(error: unknown): void {
-    const detail = this.#detail;
-    this.#detail = 'whole';
-    if (!isStoreFull(error)) throw error;
-    this.#rejection = error;
-    this.rejections += 1;
-    this.#singlesLeft = this.pending.length;
-    if (detail === 'bare') this.#park(error);
-    else this.#detail = detail === 'whole' ? 'short' : 'bare';
-  }
-
-  #park(rejection: unknown): void {
-    if (!this.pending.some(needsSpace)) throw rejection;
-    if (!this.#isWaitingForSpace)
-      this.#presence.report(fullStoreError(this.#jobStore, 'attempts', rejection));
-    this.#isWaitingForSpace = true;
-    if (this.#isClosing) this.pending = this.pending.map(withoutSnooze);
-    this.parked.push(...this.pending.filter(needsSpace));
-    this.pending = this.pending.filter((one) => !needsSpace(one));
-  }
-
-  #resumeAfter(done: readonly Outcome[]): void {
-    if (done.some(needsSpace)) {
-      this.unpark();
-      this.#events.onSpace();
-    }
-    this.#isWaitingForSpace = this.parked.length > 0 || this.pending.some(needsSpace);
-  }
-}
-
-/** Whether an outcome grows the store even in its shortest form. */
-function needsSpace(outcome: Outcome): boolean {
-  return growsPermanently(withDetail(outcome, 'bare'));
-}
-
-/**
- * Turns a snooze that needs space into a plain requeue, for a closing worker. Crash recovery would
- * count an attempt, which a snooze must not do. The job may then run early.
- */
-function withoutSnooze(outcome: Outcome): Outcome {
-  const isSnooze = needsSpace(outcome) && !isFailure(outcome) && !outcome.isCompleted;
-  return isSnooze ? { ...outcome, ...movedAsIs(outcome.job, 'waiting') } : outcome;
-}
-
-/**
- * A sort key that puts outcomes that need no space first, and completions first within each kind.
- */
-function commitOrderOf(outcome: Outcome): number {
-  return 2 * Number(needsSpace(outcome)) + Number(!outcome.isCompleted);
 }

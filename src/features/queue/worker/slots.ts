@@ -8,12 +8,21 @@
  * rejoins.
  */
 
+import type { JobStore } from '../job-store.ts';
 import type { Attempt } from './attempt.ts';
 
+const attemptsByClient = new WeakMap<object, Set<Attempt>>();
+
 export class Slots {
+  /** The attempts of all workers that use the same store in this thread. */
+  readonly inThread: Set<Attempt>;
   /** Called when a slot becomes free. Set by the claim loop of the current lease. */
   onFree: () => void = () => {};
   readonly #attempts = new Set<Attempt>();
+
+  constructor({ traits }: JobStore) {
+    this.inThread = attemptsByClient.getOrInsertComputed(traits.client, () => new Set());
+  }
 
   get taken(): number {
     return this.#attempts.size;
@@ -26,10 +35,12 @@ export class Slots {
 
   take(attempt: Attempt): void {
     this.#attempts.add(attempt);
+    this.inThread.add(attempt);
   }
 
   free(attempt: Attempt): void {
     this.#attempts.delete(attempt);
+    this.inThread.delete(attempt);
     this.onFree();
   }
 

@@ -16,8 +16,8 @@ export function acquireStartPermit(
   { traits, limits }: JobStore,
   signal: AbortSignal,
 ): Promise<() => void> {
-  const semaphore = semaphores.get(traits.client) ?? new Semaphore(limits.queuesAtOnce);
-  semaphores.set(traits.client, semaphore);
+  const create = (): Semaphore => new Semaphore(limits.queuesAtOnce);
+  const semaphore = semaphores.getOrInsertComputed(traits.client, create);
   return new Promise((resolve, reject) => {
     semaphore.run(() => new Promise<void>(resolve), signal).catch(reject);
   });

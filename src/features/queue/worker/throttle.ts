@@ -28,10 +28,10 @@ interface ThrottleOptions {
 }
 
 export class Throttle {
+  /** How many jobs may start. `Infinity` while the throttle does not apply. */
+  starts: number = Infinity;
   readonly #options: ThrottleOptions;
   readonly #intervals = new ExponentialBackoff(intervalsMs);
-  /** How many jobs may start. `Infinity` while the throttle does not apply. */
-  #starts = Infinity;
   #cancelTimer: Cancel | undefined;
 
   constructor(options: ThrottleOptions) {
@@ -42,30 +42,28 @@ export class Throttle {
   /** Returns how many jobs may start now. If that is 0, `onDue` is called later. */
   allowance(jobsWaitingForSpace: number): number {
     if (jobsWaitingForSpace < stuckJobs) this.#release();
-    else if (this.#starts === Infinity) this.#starts = 0;
-    if (this.#starts === 0 && !this.#options.signal.aborted) {
+    else if (this.starts === Infinity) this.starts = 0;
+    if (this.starts === 0 && !this.#options.signal.aborted) {
       this.#cancelTimer ??= startRealTimer(this.#intervals.next(), () => {
         this.#cancelTimer = undefined;
-        this.#starts ||= 1;
+        this.starts ||= 1;
         this.#options.onDue();
       });
     }
-    return this.#starts;
+    return this.starts;
   }
 
-  recordStarts(count: number): void {
-    this.#starts = Math.max(0, this.#starts - count);
+  recordStart(): void {
+    this.starts = Math.max(0, this.starts - 1);
   }
 
-  /** Records a job that has freed its space. Returns whether that lets more jobs start. */
-  recordFreedSpace(): boolean {
-    if (this.#starts === Infinity) return false;
-    this.#starts = Math.min(this.#starts + 2, Math.max(stuckJobs, this.#options.concurrency));
-    return true;
+  /** Records a job that has freed its space while the throttle applies, which lets two more start. */
+  recordFreedSpace(): void {
+    this.starts = Math.min(this.starts + 2, Math.max(stuckJobs, this.#options.concurrency));
   }
 
   #release(): void {
-    this.#starts = Infinity;
+    this.starts = Infinity;
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
     this.#intervals.reset();

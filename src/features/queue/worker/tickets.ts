@@ -19,8 +19,10 @@
 
 import { isRaftError } from '../../../base/errors.ts';
 import { assert, type StoreEntry } from '../../../for-features.ts';
-import { type Batch, reserve } from '../changes.ts';
+import { reserve } from '../changes.ts';
 import type { Check, JobStore } from '../job-store.ts';
+import { type Commit, type CommitResult, hasFailedAny } from './commit.ts';
+import type { Demand } from './demand.ts';
 import type { Presence } from './presence.ts';
 
 interface Ticket extends Check {
@@ -37,8 +39,8 @@ type State =
    */
   | { readonly kind: 'drawn'; readonly ticket: Ticket; readonly readAt: number };
 
-/** The jobs that a ticket gets. `Tickets.claim` returns them with their new, active keys. */
-export interface Share {
+/** The jobs that a ticket gets. */
+interface Share {
   readonly entries: readonly StoreEntry[];
   /**
    * Whether other jobs are waiting. `promised` means that there are some, but other tickets cover
@@ -47,8 +49,19 @@ export interface Share {
   readonly rest: 'none' | 'promised' | 'more';
 }
 
+type Send = () => Promise<CommitResult>;
+
 const ticketPath = 'ticket/';
 const prefix = 'waiting/';
+
+/** How long to wait before checking again when the tickets of other workers cover all waiting jobs. */
+const recheckMs = 100;
+
+/**
+ * After this many consecutive claims lose their jobs to other workers, the outcomes are committed
+ * without waiting for a claim.
+ */
+const wrongGuessLimit = 3;
 
 /**
  * A ticket that was seen in this many reads belongs to a stalled worker, and is no longer allotted
@@ -64,91 +77,109 @@ const staleReads = 4;
 const range = { keys: 1_000, reads: 32 } as const;
 
 export class Tickets {
+  /** Unless this is `none`, the next commit has a ticket to delete. */
+  state: State = { kind: 'none' };
   readonly #jobStore: JobStore;
   readonly #presence: Presence;
   readonly #key: string;
-  #state: State = { kind: 'none' };
+  readonly #demand: Demand;
+  /** How many claims have lost their jobs to other workers since the last successful commit. */
+  #wrongGuesses = 0;
   /** How many times each ticket in the last read has been seen, by the ticket's revision. */
   #reads = new Map<number, number>();
   #range: { end?: string | undefined; readsLeft: number } = { readsLeft: 0 };
   /** How many jobs fit into one commit, estimated from the size of the most recent ones. */
   #jobsPerCommit = Infinity;
 
-  constructor(jobStore: JobStore, presence: Presence) {
+  constructor({ jobStore, presence }: { jobStore: JobStore; presence: Presence }, demand: Demand) {
+    this.#demand = demand;
     this.#jobStore = jobStore;
     this.#presence = presence;
     this.#key = jobStore.prefix + ticketPath + presence.name;
   }
 
-  /** Whether the next commit has a ticket to delete. */
-  get isHeld(): boolean {
-    return this.#state.kind !== 'none';
-  }
-
-  /** How many jobs the other workers are about to claim. */
-  async promised(): Promise<number> {
-    return sumOf(await this.#others(this.#jobStore));
-  }
-
   /**
-   * Adds a claim of up to `limit` jobs to a batch, writing a ticket first if needed. `to` replaces
-   * the `waiting/` prefix of the jobs' keys.
+   * How long to wait before claiming, given that at least `count` jobs are waiting: not at all,
+   * unless the tickets of other workers cover all waiting jobs.
    */
-  async claim({ write }: Batch, limit: number, to: string): Promise<Share> {
-    if (this.#state.kind !== 'drawn') await this.#writeTicket(Math.min(limit, this.#jobsPerCommit));
-    const { entries, rest } = await this.#share(limit).catch((error: unknown): Share => {
-      if (!isRaftError(error, 'RAFT_COMPACTED')) throw error;
-      return { entries: [], rest: 'more' };
-    });
-    const claimed = entries.map((entry) => {
+  async delayFor(count: number): Promise<number> {
+    const promised = sumOf(await this.#others(this.#jobStore));
+    if (promised < count) return 0;
+    if (count === 1) return recheckMs;
+    const paths = await this.#jobStore.paths({ prefix, limit: promised + 1 });
+    return paths.length <= promised ? recheckMs : 0;
+  }
+
+  /** Adds the claim of this worker's share to a commit, writing a ticket first if needed. */
+  async claim(commit: Commit, send: Send): Promise<CommitResult> {
+    const { batch, limit, to } = commit;
+    const { entries, rest } = await this.#drawShare(limit);
+    const moved = entries.map((entry) => {
       const key = to + this.#jobStore.pathOf(entry.key).slice(prefix.length);
-      write.check(entry).delete(entry.key).set(key, entry.value);
-      return { ...entry, key };
+      batch.write.check(entry).delete(entry.key).set(key, entry.value);
+      return { key, value: entry.value };
     });
-    return { entries: claimed, rest };
-  }
-
-  /** Adds the deletion of the ticket, if there is one, to a batch. */
-  deleteWith({ write }: Batch): void {
-    if (this.isHeld) write.delete(this.#key);
-  }
-
-  markDeleted(): void {
-    this.#state = { kind: 'none' };
-  }
-
-  invalidate(): void {
-    if (this.isHeld) this.#state = { kind: 'void' };
-  }
-
-  /**
-   * Prepares a retry after a wrong guess, when one of the jobs was already gone. The ticket keeps
-   * its place, so it soon becomes the oldest one and no longer has to guess.
-   */
-  readAgainAt(readAt: number): void {
+    commit.method = 'named';
+    const held = this.state;
+    const result = await this.release(commit, send);
+    if (result.kind === 'committed') {
+      if (rest === 'promised') this.#demand.raise(recheckMs);
+      const claimed = moved.map((entry) => ({ ...entry, revision: result.revision }));
+      return { ...result, claimed, hasMore: rest === 'more' };
+    }
+    if (result.kind !== 'outdated' || !hasFailedAny(result.response, entries)) return result;
+    this.#wrongGuesses += 1;
+    if (this.#wrongGuesses >= wrongGuessLimit) return { kind: 'overtaken' };
+    // One of the jobs was already gone. The ticket keeps its place for the retry, so it soon becomes
+    // the oldest one and no longer has to guess.
     assert(
-      this.#state.kind === 'drawn',
+      held.kind === 'drawn',
       'A worker must hold a place among the competing workers before it retries claiming jobs.',
     );
-    this.#state = { ...this.#state, readAt };
+    this.state = { ...held, readAt: result.response.revision ?? 0 };
+    return { kind: 'skipped', hasMore: true };
+  }
+
+  /** Deletes the ticket with a commit. If that commit fails, the ticket is void. */
+  async release({ batch }: Commit, send: Send): Promise<CommitResult> {
+    batch.write.delete(this.#key);
+    this.state = { kind: 'void' };
+    const result = await send();
+    if (result.kind === 'committed') {
+      this.state = { kind: 'none' };
+      this.#wrongGuesses = 0;
+    }
+    return result;
+  }
+
+  /** Writes a ticket, unless one is drawn already, and reads the jobs that it gets. */
+  async #drawShare(limit: number): Promise<Share> {
+    if (this.state.kind !== 'drawn') await this.#writeTicket(Math.min(limit, this.#jobsPerCommit));
+    try {
+      return await this.#share(limit);
+    } catch (error) {
+      if (isRaftError(error, 'RAFT_COMPACTED')) return { entries: [], rest: 'more' };
+      this.state = { kind: 'void' };
+      throw error;
+    }
   }
 
   async #writeTicket(count: number): Promise<void> {
     const { store, records } = this.#jobStore;
     const [key, { leaseId }] = [this.#key, this.#presence];
-    this.#state = { kind: 'void' };
+    this.state = { kind: 'void' };
     const write = store.atomic().set(key, records.toValue(count), { leaseId });
     const { revision } = await write.commit(reserve);
-    this.#state = { kind: 'drawn', ticket: { key, revision, count }, readAt: revision };
+    this.state = { kind: 'drawn', ticket: { key, revision, count }, readAt: revision };
   }
 
   /** Works out which waiting jobs this worker's ticket gets. */
   async #share(limit: number): Promise<Share> {
     assert(
-      this.#state.kind === 'drawn',
+      this.state.kind === 'drawn',
       'A worker must hold a place among the competing workers before it picks its share of jobs.',
     );
-    const { ticket, readAt } = this.#state;
+    const { ticket, readAt } = this.state;
     const view = this.#jobStore.asOf(readAt);
     const earlier = (await this.#others(view)).filter((one) => one.revision < ticket.revision);
     const head = await this.#head(view, sumOf(earlier) + ticket.count + 1);

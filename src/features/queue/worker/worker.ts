@@ -7,12 +7,12 @@
  * moving the job's key under the worker's name. For each lease, `#serve` assembles these parts:
  *
  * - `Maintenance` watches the queue, wakes the claim loop, and runs the background tasks.
- * - `ClaimLoop` claims jobs for the free `Slots`, and runs the handler in one `Attempt` per job.
- *   Its `PendingOutcomes` buffers the outcomes of attempts, and its `ClaimCommitter` commits them
- *   together with the next claim.
+ * - `ClaimLoop` claims jobs for the free `Slots`, runs the handler in one `Attempt` per job, and
+ *   stores the outcomes. To see how a job is processed, start there (`claim-loop.ts`).
+ * - The _policies_ attach everything optional to that loop, such as limits and groups
+ *   (`policies.ts`).
  * - `Rotation` is the worker's position among the live workers, by which they stagger their work.
  * - `Successors` puts jobs that were added with `replace` into effect.
- * - `PriorityGate` delays a claim while a job with a higher priority is about to become available.
  *
  * `close` stops claiming and waits for the running handlers. If its timeout or signal fires first,
  * the handlers are aborted and their attempts count as failed. Closing the store aborts them
@@ -38,7 +38,6 @@ import { keepAlive, nowMs, pause } from '../../shared/ambient.ts';
 import { callOptions } from '../../shared/arguments.ts';
 import type { Adder } from '../adder.ts';
 import { reserve } from '../changes.ts';
-import { PriorityGate } from '../groups/priority-gate.ts';
 import type { JobStore } from '../job-store.ts';
 import { Maintenance } from '../maintenance/maintenance.ts';
 import { Successors } from '../maintenance/successors.ts';
@@ -48,6 +47,7 @@ import type { CloseOptions, JobHandler, Worker } from '../types/index.ts';
 import { ClaimLoop } from './claim-loop.ts';
 import { Listeners } from './listeners.ts';
 import type { EmitEvent } from './outcome.ts';
+import { policiesOf } from './policies.ts';
 import { Presence } from './presence.ts';
 import { Rotation } from './rotation.ts';
 import { Slots } from './slots.ts';
@@ -78,7 +78,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   /** Aborted when `close` stops waiting for the handlers, or because the store is closed. */
   readonly #stopWaiting = new AbortController();
   readonly #warnings: Warnings;
-  readonly #slots = new Slots();
+  readonly #slots: Slots;
   readonly #listeners = new Listeners(this);
   readonly #ended: Promise<void>;
   #presence: Presence | undefined;
@@ -89,6 +89,7 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
   constructor(parts: WorkerParts) {
     super();
     this.#parts = { ...parts, handler: inOwnContext(parts.handler, this) };
+    this.#slots = new Slots(parts.jobStore);
     this.#warnings = new Warnings(parts.jobStore.name);
     this.#ended = this.#run().finally(keepAlive());
     observer()?.methods(this, 'worker', ['close']);
@@ -188,9 +189,9 @@ export class QueueWorker<T> extends EventEmitter implements Worker<T> {
     const rotation = new Rotation(jobStore.limits.turnsMax);
     const parts = { ...this.#parts, presence, emit, listeners, rotation, slots: this.#slots };
     const successors = new Successors(parts);
-    const priorityGate = new PriorityGate({ ...parts, successors });
-    const claimLoop = new ClaimLoop({ ...parts, closing, report, priorityGate });
-    const maintenance = new Maintenance({ ...parts, claimLoop, priorityGate, successors });
+    const loopParts = { ...parts, closing, report, successors };
+    const claimLoop = new ClaimLoop(loopParts, (loop) => policiesOf(loopParts, loop));
+    const maintenance = new Maintenance({ ...parts, claimLoop, successors });
     void maintenance.start().then(onStart);
     const isLost = aborted(presence.signal);
     await aborted(presence.signal, closing);
@@ -285,12 +286,10 @@ function refusedWait(): Promise<never> {
 
 /** Resolves when any of the signals aborts, and then removes its listeners from the others. */
 function aborted(...signals: AbortSignal[]): Promise<void> {
-  const listeners: Disposable[] = [];
+  const listeners = new DisposableStack();
   return new Promise<void>((resolve) => {
-    for (const signal of signals) listeners.push(onAbort(signal, resolve));
-  }).then(() => {
-    for (const listener of listeners) listener[Symbol.dispose]();
-  });
+    for (const signal of signals) listeners.use(onAbort(signal, resolve));
+  }).then(() => listeners.dispose());
 }
 
 /** Waits up to `graceMs` for `step`, which must never reject. The step itself is not cancelled. */

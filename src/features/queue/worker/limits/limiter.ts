@@ -2,9 +2,10 @@
  * Enforces a job queue's limits across all its workers: `activeMax` (jobs running concurrently) and
  * `startsMax` (job starts per time window).
  *
- * Each worker has one `Limiter`, and consults it for every _claim_, the commit in which the worker
- * takes waiting jobs. `allowance` says how many jobs the claim may take, `book` adds the necessary
- * checks and writes to the commit, and `correct` updates the record once the jobs have started.
+ * Each worker has one `Limiter`, and under a limit consults it for every _claim_, the commit in
+ * which the worker takes waiting jobs (`limited-claims.ts`). `allowance` says how many jobs the
+ * claim may take, `book` adds the necessary checks and writes to the commit, and `correct` updates
+ * the record once the jobs have started.
  *
  * Two workers could both see the same free capacity and both use it. To prevent that, a claim reads
  * the current usage, and its commit then checks and rewrites one shared key, `starts`. The second
@@ -85,6 +86,8 @@ interface Callbacks {
 }
 
 export class Limiter {
+  /** Whether the queue has `activeMax` or `startsMax`. If not, claims do not consult the limiter. */
+  hasLimits = false;
   /** Whether the latest `allowance` call found the rate limit used up, or is still reading it. */
   isThrottled = false;
   readonly #jobStore: JobStore;
@@ -134,10 +137,6 @@ export class Limiter {
     presence.signal.addEventListener('abort', () => this.#watching?.abort());
   }
 
-  get hasLimits(): boolean {
-    return this.#capacity !== 'unlimited' || this.#rate !== undefined;
-  }
-
   /** Whether the workers compete for capacity under `activeMax`. */
   get isScarce(): boolean {
     return this.#capacity === 'scarce';
@@ -147,6 +146,7 @@ export class Limiter {
     const { activeMax, startsMax, windowMs } = rules;
     this.#rules = rules;
     this.#rate = startsMax && windowMs ? { startsMax, windowMs } : undefined;
+    this.hasLimits = activeMax !== undefined || this.#rate !== undefined;
     this.#prepaid.setRate(this.#rate);
     this.#setCapacity(activeMax === undefined ? 'unlimited' : 'scarce');
   }
@@ -158,10 +158,11 @@ export class Limiter {
   }
 
   /**
-   * Returns unused prepaid starts. If the worker continues (`continues`) and has been busy, the
+   * Returns unused prepaid starts. If the worker has been busy and will claim more jobs, the
    * same commit reserves new ones.
    */
-  async settle(continues: boolean): Promise<void> {
+  async settle({ isClosing }: { readonly isClosing: boolean }): Promise<void> {
+    const continues = !isClosing && !this.#rules.isPaused;
     if (this.#rate)
       await this.#prepaid.renew(this.#rate, continues && this.#prepaid.isBusy ? 1 : 0);
   }
@@ -179,7 +180,7 @@ export class Limiter {
     // More slots have joined than the limit covers, so a fast-path claim would fail.
     if (this.isAmple && this.#rotation.slots > (this.#rules.activeMax ?? 0))
       this.#setCapacity('scarce');
-    if (prepaid.state !== 'none' && prepaid.left <= 0) await this.settle(true);
+    if (prepaid.state !== 'none' && prepaid.left <= 0) await this.settle({ isClosing: false });
     const { left: own } = prepaid;
     const isPrepaid = own > 0;
     this.isThrottled = rate !== undefined && !isPrepaid;

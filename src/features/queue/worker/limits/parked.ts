@@ -24,8 +24,7 @@ type Announcement = readonly [nextClaim: number, running: number];
 
 export class ParkedAnnouncements {
   /**
-   * Whether an announcement may cover some active jobs, so that a count has to read them. Must be
-   * set for each new announcement, and after a failed step.
+   * Whether an announcement may cover some active jobs, so that a count has to read them.
    */
   mustRead = true;
   readonly #jobStore: JobStore;
@@ -39,6 +38,11 @@ export class ParkedAnnouncements {
     this.#jobStore = jobStore;
     this.#presence = presence;
     this.#outcomes = outcomes;
+  }
+
+  /** Must be called for each new announcement of any worker, and after a failed step. */
+  invalidate(): void {
+    this.mustRead = true;
   }
 
   /**
