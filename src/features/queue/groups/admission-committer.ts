@@ -1,21 +1,26 @@
 /**
- * Commits the job queue's _admissions_, and rations them if the store is full. The jobs of a group
- * run one at a time, and an admission moves a group's next job to `waiting/`, where a worker can
- * take it (`admission.ts`).
+ * Commits the job queue's _admissions_. The jobs of a group run one at a time, and an admission
+ * moves a group's next job to `waiting/`, where a worker can take it (`admission.ts`).
  *
- * Admitting a job takes space. In a full store, a job is admitted only if it would be near the
- * front of the queue, using the store's reserved space. The other groups are retried after a delay,
- * or once workers have taken most of the admitted jobs.
+ * An admission grows the store a little, so a full store rejects it. The groups must not stall,
+ * because finishing their jobs is what frees space. But admitting a job for each of thousands of
+ * groups would use up the store's reserved space. A full store's admissions are therefore rationed:
+ *
+ * 1. Only the jobs that workers will take soon are admitted, using the reserved space.
+ * 2. The other groups are tried again after a delay, or once most of those jobs have been taken.
  */
 
 import { nowMs } from '../../shared/ambient.ts';
-import { commitAll, isStoreFull, noReserve } from '../changes.ts';
+import { type Batch, commitAll, isStoreFull, noReserve } from '../changes.ts';
 import type { JobStore } from '../job-store.ts';
 import { groupIn } from '../keys.ts';
 import type { Change } from '../writer.ts';
 
-/** In a full store, a job is admitted only if it would be among this many first waiting jobs. */
+/** The _front_ of the queue is this many first waiting jobs. A full store admits only into it. */
 const frontJobs = 64;
+
+/** Admission resumes early once no more than this many admitted jobs are left in the front. */
+const lowWaterJobs = frontJobs / 4;
 
 /** How long to wait before retrying the groups that a full store left out. */
 export const fullStoreDelayMs = 250;
@@ -23,73 +28,88 @@ export const fullStoreDelayMs = 250;
 /**
  * The result of committing admissions:
  *
- * - `won`: all were committed.
- * - `lost`: another writer changed one of the jobs first.
- * - `reserved`: the store is full, but all were committed using its reserved space.
- * - `full`: the store is full, and some were left out.
+ * - `committed`: all jobs were admitted.
+ * - `conflict`: another writer changed one of the jobs first.
+ * - `committed-in-reserve`: the store is full, but its reserved space was enough for all jobs.
+ * - `rationed`: the store is full, and some jobs were left out.
  *
- * The change markers, which list the groups that need checking, are deleted only with `won`.
+ * With any result but `committed`, the caller has to check the same groups again.
  */
-export type AdmissionResult = 'won' | 'lost' | 'reserved' | 'full';
+export type AdmissionResult = 'committed' | 'conflict' | 'committed-in-reserve' | 'rationed';
 
 export class AdmissionCommitter {
   readonly #jobStore: JobStore;
-  /** When a full store last left some groups without an admitted job. */
-  #fullAtMs = -Infinity;
+  /** When the result was last `rationed`, or `undefined` if it never was. */
+  #rationedAtMs: number | undefined;
 
   constructor(jobStore: JobStore) {
     this.#jobStore = jobStore;
   }
 
   /**
-   * Commits admissions. If the store is full, commits only those that are needed soonest, and
-   * without the writes that `complete` adds.
+   * Commits admissions, in as many batches as they need. `addWrites` may add writes to each batch,
+   * but not to those that use the reserved space.
    */
   async commit(
-    changes: Change[],
-    complete: Parameters<typeof commitAll>[2],
+    admissions: readonly Change[],
+    addWrites: ((batch: Batch, isLast: boolean) => void) | undefined,
   ): Promise<AdmissionResult> {
-    const jobStore = this.#jobStore;
-    let done = 0;
-    const counted = changes.map((change) => ({ ...change, onCommit: () => void done++ }));
+    const uncommitted = new Set(admissions);
+    const tracked = admissions.map((admission) => ({
+      ...admission,
+      onCommit: () => void uncommitted.delete(admission),
+    }));
     try {
-      return (await commitAll(jobStore, counted, complete, noReserve)) ? 'won' : 'lost';
+      const succeeded = await commitAll(this.#jobStore, tracked, addWrites, noReserve);
+      return succeeded ? 'committed' : 'conflict';
     } catch (error) {
       if (!isStoreFull(error)) throw error;
+      return await this.#commitRationed([...uncommitted]);
     }
-    const some = await soonestAmong(jobStore, changes.slice(done));
-    if (!(await commitAll(jobStore, some))) return 'lost';
-    return done + some.length === changes.length ? 'reserved' : 'full';
-  }
-
-  /** Starts the delay that follows an admission step whose result was `full`. */
-  beginDelay(): void {
-    this.#fullAtMs = nowMs();
   }
 
   /**
-   * Whether to postpone the admission step because the store is full and enough admitted jobs are
-   * still waiting. A step reads hundreds of groups, so in a full store it runs only when most
-   * admitted jobs have been claimed, or after the delay.
+   * Whether to postpone the admission step, because admissions were just rationed and workers still
+   * have enough admitted jobs to take. A step reads hundreds of groups, most of which a full store
+   * would leave out again.
    */
-  async hasEnoughAdmitted(): Promise<boolean> {
-    if (Math.abs(nowMs() - this.#fullAtMs) >= fullStoreDelayMs) return false;
-    const first = await this.#jobStore.paths({ prefix: 'waiting/', limit: frontJobs });
-    return first.filter((path) => groupIn(path) !== undefined).length > frontJobs / 4;
+  async shouldPostpone(): Promise<boolean> {
+    if (this.#rationedAtMs === undefined) return false;
+    // The wall clock may also have been set back.
+    if (Math.abs(nowMs() - this.#rationedAtMs) >= fullStoreDelayMs) return false;
+    return (await this.#readFront()).filter(isAdmitted).length > lowWaterJobs;
+  }
+
+  /** Commits those admissions whose jobs land in the front, using the reserved space. */
+  async #commitRationed(admissions: readonly Change[]): Promise<AdmissionResult> {
+    const chosen = landingInFront(admissions, await this.#readFront());
+    if (!(await commitAll(this.#jobStore, chosen))) return 'conflict';
+    if (chosen.length === admissions.length) return 'committed-in-reserve';
+    this.#rationedAtMs = nowMs();
+    return 'rationed';
+  }
+
+  /** Reads the paths of the jobs in the front. */
+  #readFront(): Promise<string[]> {
+    return this.#jobStore.paths({ prefix: 'waiting/', limit: frontJobs });
   }
 }
 
+/** Whether the waiting job at `path` got there by admission, which is so for every job in a group. */
+function isAdmitted(path: string): boolean {
+  return groupIn(path) !== undefined;
+}
+
 /**
- * Selects the admissions to commit in a full store: those whose job would be near the front of the
- * queue. Previously admitted jobs count even if the new one would sort before them, which limits
- * their total number.
+ * Returns the admissions whose job would have fewer than `frontJobs` jobs ahead of it. A job that
+ * was admitted earlier always counts as ahead, even if the new job sorts before it. That bounds the
+ * total number of admitted jobs.
  */
-async function soonestAmong(jobStore: JobStore, admissions: readonly Change[]): Promise<Change[]> {
-  const first = await jobStore.paths({ prefix: 'waiting/', limit: frontJobs });
-  const pathOf = ({ job, to }: Change): string => `waiting/${to?.order ?? job.rank}`;
-  const countBefore = (path: string): number =>
-    first.filter((other) => other < path || groupIn(other) !== undefined).length;
-  return [...admissions]
-    .sort((a, b) => (pathOf(a) < pathOf(b) ? -1 : 1))
-    .filter((admission, at) => at + countBefore(pathOf(admission)) < frontJobs);
+function landingInFront(admissions: readonly Change[], front: readonly string[]): Change[] {
+  const placeOf = ({ job, to }: Change): string => `waiting/${to?.order ?? job.rank}`;
+  const inOrder = admissions.toSorted((a, b) => (placeOf(a) < placeOf(b) ? -1 : 1));
+  return inOrder.filter((admission, newJobsAhead) => {
+    const oldJobsAhead = front.filter((path) => path < placeOf(admission) || isAdmitted(path));
+    return newJobsAhead + oldJobsAhead.length < frontJobs;
+  });
 }

@@ -79,9 +79,9 @@ export class AdmissionLeadership {
    * Updates the role after this worker has tried to admit jobs. A full store leaves it unchanged.
    */
   recordResult(result: AdmissionResult): void {
-    if (result === 'won') this.#role = 'leader';
+    if (result === 'committed') this.#role = 'leader';
     // A sole worker can also lose a race, against `cancel` or `remove`, but it remains the leader.
-    if (result === 'lost') this.#role = this.#scope.rotation.count === 1 ? 'leader' : 'standby';
+    if (result === 'conflict') this.#role = this.#scope.rotation.count === 1 ? 'leader' : 'standby';
   }
 
   /** Resets the role when a worker leaves, because that worker may have been the leader. */

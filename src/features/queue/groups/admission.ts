@@ -86,10 +86,10 @@ export class Admission {
    * list of workers.
    */
   async step(listing?: Promise<unknown>): Promise<void> {
-    const { jobStore, presence } = this.#scope;
+    const { jobStore } = this.#scope;
     const leadership = this.#leadership;
     if (leadership.keepsWaiting()) return this.#scheduleStep();
-    if (await this.#committer.hasEnoughAdmitted()) return this.#scheduleStep(fullStoreDelayMs);
+    if (await this.#committer.shouldPostpone()) return this.#scheduleStep(fullStoreDelayMs);
 
     this.#fairness.beginStep();
     const markers = await readMarkers(jobStore, this.#markerEnd);
@@ -105,32 +105,38 @@ export class Admission {
     await Promise.all([...markers.retried].map((group) => this.#revokeAdmission(group)));
     const free = await freeGroupsAmong(jobStore, [...markers.groups]);
 
-    // Pipeline the work: read the next groups while the commit for the current ones is in flight.
-    let reading = this.#prepareAdmissions(free, markers);
-    let result: AdmissionResult = 'won';
-    let hasTried = false;
-    for (let isLast = false; result === 'won' && !isLast;) {
-      const changes = await reading;
-      presence.signal.throwIfAborted();
-      isLast = free.length === 0;
-      reading = this.#prepareAdmissions(free, markers);
-      hasTried ||= changes.length > 0;
-      const complete = isLast ? deleteMarkersInLastBatch(markers) : undefined;
-      [result] = await Promise.all([this.#committer.commit(changes, complete), reading]);
-    }
-
-    if (result !== 'won') this.#fairness.reset();
+    const { result, count } = await this.#admit(free, markers);
+    if (result !== 'committed') this.#fairness.reset();
     else if (markers.keys.length > 0) await deleteMarkers(jobStore, markers);
-    if (hasTried) leadership.recordResult(result);
-    this.#scheduleAfter(result, markers);
+    if (count > 0) leadership.recordResult(result);
+
+    if (result === 'rationed') this.#scheduleStep(fullStoreDelayMs);
+    else if (result !== 'committed' || markers.hasMore) this.#scheduleStep();
   }
 
-  /** Schedules the next step, unless this one has processed all the markers. */
-  #scheduleAfter(result: AdmissionResult, { hasMore }: MarkerPage): void {
-    if (result === 'full') {
-      this.#committer.beginDelay();
-      this.#scheduleStep(fullStoreDelayMs);
-    } else if (result !== 'won' || hasMore) this.#scheduleStep();
+  /**
+   * Admits the first job of each of the `free` groups, a batch at a time. Stops at the first batch
+   * that is not `committed`. Resolves to the result of the last batch, and to the number of
+   * admissions that were attempted.
+   */
+  async #admit(
+    free: string[],
+    markers: MarkerPage,
+  ): Promise<{ result: AdmissionResult; count: number }> {
+    let admissions = await this.#prepareAdmissions(free, markers);
+    let count = 0;
+    for (;;) {
+      this.#scope.presence.signal.throwIfAborted();
+      const isLast = free.length === 0;
+      count += admissions.length;
+      // Read the next batch while the commit of this one is in flight.
+      const [next, result] = await Promise.all([
+        this.#prepareAdmissions(free, markers),
+        this.#committer.commit(admissions, isLast ? deleteMarkersInLastBatch(markers) : undefined),
+      ]);
+      if (isLast || result !== 'committed') return { result, count };
+      admissions = next;
+    }
   }
 
   /** Schedules a step after `delayMs`. A standby worker also waits for its timeout. */

@@ -47,13 +47,7 @@ export class Fairness {
 
   /** Returns the changes that move these followers to `waiting`, each in its chosen place. */
   async place(followers: readonly StoredJob[]): Promise<Change[]> {
-    const byPriority = new Map<string, StoredJob[]>();
-    for (const job of followers) {
-      const priority = priorityPart(priorityIn(job.rank));
-      const jobs = byPriority.get(priority) ?? [];
-      byPriority.set(priority, jobs);
-      jobs.push(job);
-    }
+    const byPriority = Map.groupBy(followers, ({ rank }) => priorityPart(priorityIn(rank)));
     if (this.#cursors.size > this.#jobStore.limits.pageJobs) this.#cursors.clear();
     const placed = [...byPriority].map(([priority, jobs]) => this.#placeIn(priority, jobs));
     return (await Promise.all(placed)).flat();
