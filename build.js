@@ -1,9 +1,9 @@
 /**
  * Builds the package in lib/, from scratch. It checks no types: `npx tsc` does that.
  *
- * The source needs no build to run. See build/for-source.js for its threads and pages.
+ * The source needs no build to run. See build/for-source.ts for its threads and pages.
  */
-import { buildPackage } from './build/package.js';
+import { buildPackage } from './build/package.ts';
 
 process.chdir(import.meta.dirname);
 await buildPackage();

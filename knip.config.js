@@ -1,4 +1,4 @@
-import { entries } from './build/entries.js';
+import { entries } from './build/entries.ts';
 
 export default {
   entry: [
@@ -7,7 +7,7 @@ export default {
     'workers/*.ts',
     'benchmarks/*.ts',
     'web/*/page.ts',
-    'build/{for-source,grpc/*}.js',
+    'build/{for-source.ts,grpc/*.js}',
     'examples/**/*.ts',
     'test/**/*.test.ts',
     'test/**/fixtures/*.ts',
@@ -23,9 +23,8 @@ export default {
     'benchmarks/**/*.ts',
     'examples/**/*.ts',
     'test/**/*.ts',
-    'build/*.js',
     'build/grpc/*.js',
-    'build/reference/**/*.ts',
+    'build/**/*.ts',
   ],
   ignoreBinaries: ['wine', 'etcd', 'prlimit', 'redis-server', 'script', 'unshare'],
   // The alias resolves only in an installed package.

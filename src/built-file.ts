@@ -47,11 +47,11 @@ export function bundleSource(): void {
   const { execFileSync } = process.getBuiltinModule('node:child_process');
   const { fileURLToPath } = process.getBuiltinModule('node:url');
   const env = { ...process.env, NODE_OPTIONS: '' };
-  execFileSync(process.execPath, [fileURLToPath(codeFile('build/for-source.js'))], { env });
+  execFileSync(process.execPath, [fileURLToPath(codeFile('build/for-source.ts'))], { env });
   process.env['BALSA_BUNDLED'] = here;
 }
 
-/** Decodes a file that the build inlined into the code as gzipped base64 (`build/embedded.js`). */
+/** Decodes a file that the build inlined into the code as gzipped base64 (`build/embedded.ts`). */
 export function embeddedText(base64: string): string {
   const { gunzipSync } = process.getBuiltinModule('node:zlib');
   return gunzipSync(Buffer.from(base64, 'base64')).toString();

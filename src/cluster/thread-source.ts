@@ -10,7 +10,7 @@
 import { existsSync } from 'node:fs';
 import { bundleFile, embeddedText } from '../built-file.ts';
 
-/** These constants are defined by the package build (`build/embedded.js`). */
+/** These constants are defined by the package build (`build/embedded.ts`). */
 declare const NODE_THREAD: string | undefined;
 declare const GATEWAY_THREAD: string;
 declare const ROUTER_THREAD: string;

@@ -64,7 +64,7 @@ for (const extension of ['js', 'cjs']) {
     const chunks = new Set(read(`src/index.${extension}`).match(/chunk-\w+/g));
 
     t.is(copies.length, 1, `${copies}`);
-    t.true(chunks.size > 0 && chunks.size < 8, 'a new import() belongs in lateModules of build.js');
+    t.true(chunks.size > 0 && chunks.size < 8, 'a new import() belongs in lateModules');
   });
 }
 

@@ -1,19 +1,14 @@
 /** Tests that the package includes the licenses of the third-party code that it bundles. */
 import { readdirSync, readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { extname, join } from 'node:path';
 import test from 'ava';
+import * as notices from '../../build/notices.ts';
 import { webPage } from '../../src/lab/check/page/web-page.ts';
 import { embeddedIn } from './embedded.ts';
 import { emptyProject, filesIn, root } from './project.ts';
 import { sourcesOf } from './sources.ts';
 
 const read = (...path: string[]): string => readFileSync(join(root, ...path), 'utf8');
-
-const notices: {
-  packagesIn(outputs: { inputs: Record<string, { bytesInOutput: number }> }[]): string[];
-  noticeComment(folders: string[]): string;
-} = createRequire(import.meta.url)(join(root, 'build/notices.js'));
 
 const scripts = filesIn(join(root, 'lib')).filter((path) => /\.c?js$/.test(path));
 

@@ -5,7 +5,7 @@ import { root } from './project.ts';
 
 /**
  * Returns the sources of a script under lib/. A script without a source map names them in comments.
- * If it was built from a chunk, the comments are in that chunk (see `build/shared-code.js`).
+ * If it was built from a chunk, the comments are in that chunk (see `build/shared-code.ts`).
  */
 export function sourcesOf(script: string): string[] {
   const read = (...path: string[]): string => readFileSync(join(root, ...path), 'utf8');

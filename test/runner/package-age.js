@@ -15,18 +15,19 @@ const sources = [
 ];
 
 /** @param {string} path */
-function savedMsOf(path) {
-  return statSync(join(root, path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+function statsOf(path) {
+  return statSync(join(root, path), { throwIfNoEntry: false });
 }
 
-/** Whether lib/ is complete, and was built after the last change of its sources. */
+/** Whether lib/ is complete, and its build began after the last change of its sources. */
 export function isPackageCurrent() {
-  const builtMs = savedMsOf('lib/THIRD-PARTY-NOTICES.txt');
-  return globSync(sources, { cwd: root }).every((path) => savedMsOf(path) <= builtMs);
+  const builtMs = statsOf('lib/THIRD-PARTY-NOTICES.txt')?.mtimeMs ?? 0;
+  // Tools such as `cp -p` keep a file's old `mtime`, but cannot set its `ctime`.
+  return globSync(sources, { cwd: root }).every((path) => statsOf(path)?.ctimeMs <= builtMs);
 }
 
 export function removeOldPackage() {
-  if (savedMsOf('lib') === 0 || isPackageCurrent()) return;
+  if (statsOf('lib') === undefined || isPackageCurrent()) return;
   rmSync(join(root, 'lib'), { recursive: true, force: true });
   console.error('Removed lib/, which was out of date. To test the package, run `npm run build`.');
 }

@@ -58,7 +58,7 @@ test('a change to an unmapped or widely used file selects all tests, and one to 
 test('a change to the build selects the Next.js and Nitro application tests', (t) => {
   const applications = ['package/next.soak.test.ts', 'package/nitro.soak.test.ts'];
   const withThem = new Map([...texts, ...applications.map((path) => [path, ''])]);
-  const changes = ['build.js', 'build/embedded.js', 'package.json', 'src/built-file.ts'];
+  const changes = ['build.js', 'build/embedded.ts', 'package.json', 'src/built-file.ts'];
 
   t.true(applications.every((path) => testPaths().includes(path)));
   for (const path of [

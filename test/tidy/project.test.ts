@@ -41,8 +41,8 @@ test('every module is in the code map of ARCHITECTURE.md', (t) => {
   t.deepEqual(missing, []);
 });
 
-test('package.json and tsconfig.json list the same entry points as build/entries.js', (t) => {
-  const { status, stderr } = spawnSync(process.execPath, ['build/write-entries.js', '--check']);
+test('package.json and tsconfig.json list the same entry points as build/entries.ts', (t) => {
+  const { status, stderr } = spawnSync(process.execPath, ['build/write-entries.ts', '--check']);
 
   t.deepEqual([status, String(stderr)], [0, '']);
 });

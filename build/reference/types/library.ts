@@ -1,5 +1,4 @@
 /** Asks the compiler for all exports of the package, and for the types that they name. */
-import { createRequire } from 'node:module';
 import { join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Node, SourceFile } from 'typescript/ast';
@@ -10,13 +9,10 @@ import {
   SymbolFlags,
   type Symbol as TypeSymbol,
 } from 'typescript/sync';
+import { entries as listed } from '../../entries.ts';
 import { declarationOf, isOwn } from './declaration.ts';
 import type { Declaration, Entry, Library, TypeName } from './model.ts';
 import { docOfFile, typeParametersOf } from './syntax.ts';
-
-const listed: readonly { readonly specifier: string; readonly module: string }[] = createRequire(
-  import.meta.url,
-)('../../../build/entries.js').entries;
 
 /** The source of each entry of the package, by the name that programs import. */
 export const entryFiles: Readonly<Record<string, string>> = Object.fromEntries(

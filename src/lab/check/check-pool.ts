@@ -18,7 +18,7 @@ import type { CheckTask } from './check-task.ts';
 import { searchBytesMax } from './memory-limit.ts';
 import type { PartResult } from './part.ts';
 
-/** The worker's embedded source code. Defined by the package build (`build/embedded.js`). */
+/** The worker's embedded source code. Defined by the package build (`build/embedded.ts`). */
 declare const CHECK_THREAD: string | undefined;
 
 export interface PoolOptions {

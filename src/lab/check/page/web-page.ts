@@ -8,7 +8,7 @@ import { escaped } from '../../../base/format/markup.ts';
 import { bundleFile, embeddedText } from '../../../built-file.ts';
 import { formatJson, type Json } from '../json.ts';
 
-/** The embedded files of `web/`. Defined by the package build (`build/embedded.js`). */
+/** The embedded files of `web/`. Defined by the package build (`build/embedded.ts`). */
 declare const WEB_FILES: string | undefined;
 
 let webFiles: Readonly<Record<string, string>> | undefined;

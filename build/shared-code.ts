@@ -6,19 +6,13 @@
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
+import type { BuildOptions, Plugin } from 'esbuild';
 import { build } from 'esbuild';
-import { compiled } from './compile.js';
-import { lessCode } from './less-code.js';
+import { compiled } from './compile.ts';
+import { lessCode } from './less-code.ts';
 
-/** @typedef {import('esbuild').BuildOptions} BuildOptions */
-/** @typedef {import('esbuild').Plugin} Plugin */
-
-/**
- * Adds an import of the main entry to each of these files.
- * @param {string[]} paths
- * @returns {Plugin}
- */
-export function withWholeLibrary(paths) {
+/** Adds an import of the main entry to each of these files. */
+export function withWholeLibrary(paths: string[]): Plugin {
   const files = new Set(paths.map((path) => resolve(path)));
   const line = `\nimport ${JSON.stringify(resolve(compiled('src/index')))};\n`;
   return {
@@ -31,8 +25,7 @@ export function withWholeLibrary(paths) {
   };
 }
 
-/** @type {Plugin} */
-const chunksAsCommonJs = {
+const chunksAsCommonJs: Plugin = {
   name: 'chunks-as-commonjs',
   setup({ onResolve }) {
     onResolve({ filter: /^\.\/chunk-/ }, ({ path, kind }) => {
@@ -46,10 +39,8 @@ const chunksAsCommonJs = {
 /**
  * esbuild makes chunks only of ES modules. So this makes those first, and returns the options that
  * turn each of them into a file of CommonJS.
- * @param {BuildOptions} options
- * @returns {Promise<BuildOptions>}
  */
-export async function splitForCommonJs(options) {
+export async function splitForCommonJs(options: BuildOptions): Promise<BuildOptions> {
   const outdir = '.cache/chunks';
   rmSync(outdir, { recursive: true, force: true });
   const plugins = [...(options.plugins ?? []), ...lessCode];

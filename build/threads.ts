@@ -1,5 +1,5 @@
 /**
- * The code of the threads. The package has these files, and embeds the code (`embedded.js`).
+ * The code of the threads. The package has these files, and embeds the code (`embedded.ts`).
  *
  *     workers/replica-bundle.js   a node: `balsa/worker`, and the script of the default threads
  *     workers/replica-start.cjs   starts a thread from that script
@@ -7,17 +7,15 @@
  *     workers/router-bundle.cjs   the router, which applies network faults
  */
 import { readFileSync } from 'node:fs';
+import type { BuildOptions } from 'esbuild';
 import { modulePart } from '../src/replica/node/node-script.ts';
-import { bundle, commonJs, published } from './bundle.js';
-
-/** @typedef {import('esbuild').BuildOptions} BuildOptions */
+import { bundle, commonJs, published } from './bundle.ts';
 
 /**
  * The file of a node is a function, and an end that calls it and makes the file an ES module.
  * `src/replica/node/node-script.ts` leaves that end out, and has a script.
- * @type {BuildOptions}
  */
-const nodeFile = {
+const nodeFile: BuildOptions = {
   format: 'cjs',
   banner: { js: "(function (module, require, importModule) { 'use strict';" },
   footer: {
@@ -34,11 +32,13 @@ ${modulePart.end}`,
 
 /**
  * Writes these files into a folder. Resolves to the packages that each thread contains.
- * @param {string} folder
- * @param {(module: string) => string} fileOf Finds a module, given its path without an extension.
+ * @param fileOf Finds a module, given its path without an extension.
  */
-export async function buildThreads(folder, fileOf) {
-  const build = (module, name, options) => {
+export async function buildThreads(
+  folder: string,
+  fileOf: (module: string) => string,
+): Promise<Record<'node' | 'gateway' | 'router', string[]>> {
+  const build = (module: string, name: string, options?: BuildOptions): Promise<string[]> => {
     const files = { entryPoints: [fileOf(module)], outfile: `${folder}/workers/${name}` };
     return bundle({ ...published, format: 'cjs', ...options, ...files });
   };
@@ -53,14 +53,11 @@ export async function buildThreads(folder, fileOf) {
 
 /**
  * The code of a thread that starts from a data URL. Stack traces show `name` instead of that URL.
- * @param {string} path
- * @param {string} name
  */
-export function threadText(path, name) {
+export function threadText(path: string, name: string): string {
   return `${withoutMap(path)}//# sourceURL=${name}\n`;
 }
 
-/** @param {string} path */
-export function withoutMap(path) {
+export function withoutMap(path: string): string {
   return readFileSync(path, 'utf8').replace(/^\/\/# sourceMappingURL=.*\n?$/m, '');
 }

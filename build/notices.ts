@@ -1,13 +1,13 @@
 /** The licences of the packages that a bundle contains, from the metafile of esbuild. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Metafile } from 'esbuild';
 
-/**
- * The folders of the packages that have code in some files of a build.
- * @param {import('esbuild').Metafile['outputs'][string][]} outputs
- * @returns {string[]}
- */
-export function packagesIn(outputs) {
+/** What esbuild reports about one file that it has made. */
+export type Output = Metafile['outputs'][string];
+
+/** The folders of the packages that have code in some files of a build. */
+export function packagesIn(outputs: readonly Output[]): string[] {
   const paths = outputs
     .flatMap(({ inputs }) => Object.entries(inputs))
     .filter(([, { bytesInOutput }]) => bytesInOutput > 0)
@@ -17,13 +17,9 @@ export function packagesIn(outputs) {
   return [...new Set(folders)].sort();
 }
 
-/**
- * The name, the version and all licence files of a package. Throws if it has no such file.
- * @param {string} folder
- * @returns {string}
- */
-export function noticeOf(folder) {
-  const read = (/** @type {string} */ file) => readFileSync(join(folder, file), 'utf8');
+/** The name, the version and all licence files of a package. Throws if it has no such file. */
+export function noticeOf(folder: string): string {
+  const read = (file: string): string => readFileSync(join(folder, file), 'utf8');
   const { name, version, license } = JSON.parse(read('package.json'));
   const files = readdirSync(folder).filter((file) => /^(?:licen[cs]e|copying|notice)/i.test(file));
   if (files.length === 0) throw new Error(`${name} has no licence file, so it cannot be bundled`);
@@ -34,22 +30,16 @@ export function noticeOf(folder) {
 /**
  * The notices as a comment of JavaScript or CSS, for a file that is copied without the package.
  * Minifiers keep a comment that begins with `/*!`.
- * @param {string[]} folders
- * @returns {string}
  */
-export function noticeComment(folders) {
+export function noticeComment(folders: string[]): string {
   const text = folders.map(noticeOf).join('\n\n');
   const [end] = text.match(/\*\/|<\/?(?:script|style)|<!--/i) ?? [];
   if (end) throw new Error(`a licence has the text ${end}, which would end its comment in a page`);
   return `/*! This file contains code under these licences.\n\n${text}\n*/\n`;
 }
 
-/**
- * The text of the file that lists all bundled packages.
- * @param {string[]} folders
- * @returns {string}
- */
-export function noticeFile(folders) {
+/** The text of the file that lists all bundled packages. */
+export function noticeFile(folders: string[]): string {
   const head = 'The files in this folder contain code of other packages, under these licences.';
   return `${[head, ...folders.map(noticeOf)].join('\n\n')}\n`;
 }

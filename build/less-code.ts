@@ -3,15 +3,11 @@
  * startup. Names and indentation stay, so stack traces and the scripts themselves remain readable.
  */
 import { readFileSync } from 'node:fs';
+import type { Plugin } from 'esbuild';
 import { transform } from 'esbuild';
 
-/** @typedef {import('esbuild').Plugin} Plugin */
-
-/**
- * Lets esbuild drop the import of a Node.js module if no remaining code uses it.
- * @type {Plugin}
- */
-const withoutUnusedBuiltins = {
+/** Lets esbuild drop the import of a Node.js module if no remaining code uses it. */
+const withoutUnusedBuiltins: Plugin = {
   name: 'without-unused-builtins',
   setup({ onResolve }) {
     onResolve({ filter: /^node:/ }, ({ path }) => ({ path, external: true, sideEffects: false }));
@@ -27,34 +23,30 @@ const helpers = /^var __addDisposableResource = .*?^var __disposeResources = .*?
 const helperNames = '{ __addDisposableResource, __disposeResources }';
 let helperCode = '';
 
-/** The results of `shorten`, which all bundles share. @type {Map<string, Promise<string>>} */
-const shortened = new Map();
+/** The results of `shorten`, which all bundles share. */
+const shortened: Map<string, Promise<string>> = new Map();
 
 /**
  * Loads the compiled modules without their comments, and with one copy of the helper functions.
- * @type {Plugin}
  */
-const withShortModules = {
+const withShortModules: Plugin = {
   name: 'short-modules',
   setup({ onLoad, onResolve }) {
     onLoad({ filter: /\.cache[\\/]compiled[\\/].*\.js$/ }, async ({ path }) => {
-      if (!shortened.has(path)) shortened.set(path, shorten(path));
-      return { contents: await shortened.get(path) };
+      return { contents: await shortened.getOrInsertComputed(path, shorten) };
     });
     // The helpers have no source file, so source maps attribute them to this one.
     onResolve({ filter: /^using-helpers$/ }, () => ({ path: import.meta.filename }));
-    onLoad({ filter: /less-code\.js$/ }, () => {
-      const map = inlineMap('{"version":3,"sources":["less-code.js"],"mappings":"AAAA"}');
+    onLoad({ filter: /less-code\.ts$/ }, () => {
+      const map = inlineMap('{"version":3,"sources":["less-code.ts"],"mappings":"AAAA"}');
       return { contents: `${helperCode}\nexport ${helperNames};\n${map}` };
     });
   },
 };
 
-/** @type {readonly Plugin[]} */
-export const lessCode = [withoutUnusedBuiltins, withShortModules];
+export const lessCode: readonly Plugin[] = [withoutUnusedBuiltins, withShortModules];
 
-/** @param {string} path */
-async function shorten(path) {
+async function shorten(path: string): Promise<string> {
   const source = readFileSync(path, 'utf8').replace(helpers, (copy) => {
     helperCode = copy.replaceAll(/\(this && this\.\w+\) \|\| /g, '');
     // The blank lines keep the source map valid.
@@ -65,11 +57,10 @@ async function shorten(path) {
   // esbuild drops comments only together with the whitespace. The bundle is indented again.
   const map = inlineMap(readFileSync(`${path}.map`, 'utf8'));
   const mapped = source.replace(/^\/\/# sourceMappingURL=.*$/m, map);
-  const options = { minifyWhitespace: true, sourcemap: 'inline', sourcesContent: false };
+  const options = { minifyWhitespace: true, sourcemap: 'inline', sourcesContent: false } as const;
   return (await transform(mapped, options)).code;
 }
 
-/** @param {string} json */
-function inlineMap(json) {
+function inlineMap(json: string): string {
   return `//# sourceMappingURL=data:application/json;base64,${Buffer.from(json).toString('base64')}`;
 }

@@ -1,6 +1,6 @@
 /**
  * Compiles the source for the package, into JavaScript and declarations. The bundles of the package
- * are made from this output, because only the compiler lowers `using` correctly (`less-code.js`).
+ * are made from this output, because only the compiler lowers `using` correctly (`less-code.ts`).
  */
 import { execFileSync } from 'node:child_process';
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,13 +13,13 @@ const importedPath =
 
 /**
  * The compiled file of a module.
- * @param {string} module Its path in the project, without an extension.
+ * @param module Its path in the project, without an extension.
  */
-export function compiled(module) {
+export function compiled(module: string): string {
   return `${compiledFolder}/${module}.js`;
 }
 
-export function compile() {
+export function compile(): void {
   rmSync(compiledFolder, { recursive: true, force: true });
   const words = ['node_modules/typescript/bin/tsc', '--project', 'build/tsconfig.package.json'];
   // Standard output belongs to the command that needs the build.

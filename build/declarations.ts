@@ -10,13 +10,13 @@
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { posix } from 'node:path';
-import { compiledFolder } from './compile.js';
+import { compiledFolder } from './compile.ts';
 
 const relativeImport = /(?<=(?:from |import ?\(?)['"])\.\.?\/[^'"]+\.js(?=['"])/g;
 
-/** @param {Record<string, string>} entries The module below src/ for each name. */
-export function writeDeclarations(entries) {
-  const needed = new Set();
+/** @param entries The module below src/ for each name. */
+export function writeDeclarations(entries: Record<string, string>): void {
+  const needed = new Set<string>();
   for (const [name, module] of Object.entries(entries)) {
     const text = read(module).replace(relativeImport, (specifier) => {
       const imported = resolve(module, specifier);
@@ -37,29 +37,19 @@ export function writeDeclarations(entries) {
   write('lib/workers/replica-bundle.d.ts', 'export {};\n');
 }
 
-/** @param {string} module */
-function declarationOf(module) {
+function declarationOf(module: string): string {
   return module.replace(/\.js$/, '.d.ts');
 }
 
-/** @param {string} module */
-function read(module) {
+function read(module: string): string {
   return readFileSync(`${compiledFolder}/src/${declarationOf(module)}`, 'utf8');
 }
 
-/**
- * @param {string} importer
- * @param {string} specifier
- */
-function resolve(importer, specifier) {
+function resolve(importer: string, specifier: string): string {
   return posix.join(posix.dirname(importer), specifier);
 }
 
-/**
- * @param {string} path
- * @param {string} text
- */
-function write(path, text) {
+function write(path: string, text: string): void {
   mkdirSync(posix.dirname(path), { recursive: true });
   writeFileSync(path, text);
 }

@@ -9,15 +9,21 @@
  * except for `alwaysBundled`.
  */
 import { cpSync, globSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
-import { bundle, bundled, common, commonJs, published } from './bundle.js';
-import { compile, compiled, compiledFolder } from './compile.js';
-import { writeDeclarations } from './declarations.js';
-import { embed } from './embedded.js';
-import { entries } from './entries.js';
-import { noticeFile } from './notices.js';
-import { buildPages } from './pages.js';
-import { splitForCommonJs, withWholeLibrary } from './shared-code.js';
-import { buildThreads, threadText, withoutMap } from './threads.js';
+import { bundle, bundled, common, commonJs, published } from './bundle.ts';
+import { compile, compiled, compiledFolder } from './compile.ts';
+import { writeDeclarations } from './declarations.ts';
+import { type Embedded, embed, type Source } from './embedded.ts';
+import { type Entry, entries } from './entries.ts';
+import { noticeFile } from './notices.ts';
+import { buildPages } from './pages.ts';
+import { splitForCommonJs, withWholeLibrary } from './shared-code.ts';
+import { buildThreads, threadText, withoutMap } from './threads.ts';
+
+/** A compiled file, and its path in lib/ without an extension. */
+interface EntryPoint {
+  readonly in: string;
+  readonly out: string;
+}
 
 const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
 
@@ -72,14 +78,16 @@ const comlink = {
 };
 
 /** Builds the threads and the pages, which the library embeds. */
-async function buildEmbedded() {
+async function buildEmbedded(): Promise<Embedded> {
   const checkFile = `${compiledFolder}/workers/check-bundle.js`;
   const [{ node, gateway, router }, check, pages] = await Promise.all([
     buildThreads('lib', compiled),
     bundle({ ...common, entryPoints: [compiled('workers/check-history')], outfile: checkFile }),
     buildPages(),
   ]);
-  const thread = (path, name, packages) => ({ text: threadText(path, name), packages });
+  const thread = (path: string, name: string, packages: string[]): Source => {
+    return { text: threadText(path, name), packages };
+  };
   return embed({
     NODE_THREAD: thread('lib/workers/replica-bundle.js', 'balsa-node-thread', node),
     GATEWAY_THREAD: thread('lib/workers/gateway-bundle.cjs', 'balsa-gateway-thread', gateway),
@@ -89,8 +97,7 @@ async function buildEmbedded() {
   });
 }
 
-/** @param {ReturnType<typeof embed>} embedded */
-async function buildLibrary(embedded) {
+async function buildLibrary(embedded: Embedded): Promise<void> {
   const version = { BALSA_VERSION: JSON.stringify(manifest.version) };
   const packages = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies }).filter(
     (name) => !alwaysBundled.includes(name),
@@ -135,26 +142,24 @@ async function buildLibrary(embedded) {
   await Promise.all(builds.map(async (options) => bundle(await options, embedded.packagesIn)));
 }
 
-/** @param {string} out */
-function programAt(out) {
+function programAt(out: string): EntryPoint {
   return { in: compiled(out), out };
 }
 
-/** @param {import('./entries.js').Entry['kind']} kind */
-function entriesOf(kind) {
+function entriesOf(kind: Entry['kind']): EntryPoint[] {
   return entries
     .filter((entry) => entry.kind === kind)
     .map(({ name, module }) => ({ in: compiled(`src/${module}`), out: `src/${name}` }));
 }
 
-function copyExamples() {
+function copyExamples(): void {
   for (const path of globSync('examples/**/*.ts')) {
     const module = path.replace(/\.ts$/, '');
     writeFileSync(`${module}.js`, withoutMap(compiled(module)));
   }
 }
 
-export async function buildPackage() {
+export async function buildPackage(): Promise<void> {
   const began = new Date();
   // The tests keep archives of the package.
   for (const old of ['lib', '.cache/archives']) rmSync(old, { recursive: true, force: true });

@@ -1,14 +1,12 @@
 /** Runs esbuild, and writes its output with the licences of the bundled packages. */
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { basename, dirname, relative } from 'node:path';
+import type { BuildOptions } from 'esbuild';
 import { build } from 'esbuild';
-import { lessCode } from './less-code.js';
-import { noticeComment, packagesIn } from './notices.js';
+import { lessCode } from './less-code.ts';
+import { noticeComment, type Output, packagesIn } from './notices.ts';
 
-/** @typedef {import('esbuild').BuildOptions} BuildOptions */
-
-/** @type {BuildOptions} */
-export const common = {
+export const common: BuildOptions = {
   bundle: true,
   platform: 'node',
   target: 'node26',
@@ -16,8 +14,7 @@ export const common = {
   logLevel: 'warning',
 };
 
-/** @type {BuildOptions} */
-export const published = {
+export const published: BuildOptions = {
   ...common,
   // Modules before CommonJS: webpack warns of each `require` that it cannot follow.
   mainFields: ['module', 'main'],
@@ -28,8 +25,7 @@ export const published = {
   sourcesContent: false,
 };
 
-/** @type {BuildOptions} */
-export const commonJs = {
+export const commonJs: BuildOptions = {
   format: 'cjs',
   define: { 'import.meta.url': 'fileUrl' },
   banner: {
@@ -41,15 +37,17 @@ export const commonJs = {
 };
 
 /** The folders of all packages that have code in lib/. */
-export const bundled = new Set();
+export const bundled: Set<string> = new Set();
 
 /**
  * Runs esbuild and writes its files. A file ends with the licences of the packages in it, so they
  * go with every copy. Resolves to the folders of those packages.
- * @param {BuildOptions} options
- * @param {(text: string) => string[]} alsoOf More packages whose licence a file carries.
+ * @param alsoOf More packages whose licence a file carries.
  */
-export async function bundle(options, alsoOf = () => []) {
+export async function bundle(
+  options: BuildOptions,
+  alsoOf: (text: string) => string[] = () => [],
+): Promise<string[]> {
   const plugins = [...(options.plugins ?? []), ...lessCode];
   const { metafile, outputFiles } = await build({
     ...options,
@@ -58,7 +56,8 @@ export async function bundle(options, alsoOf = () => []) {
     write: false,
   });
   for (const { path, text } of outputFiles) {
-    const packages = packagesIn([metafile.outputs[relative('.', path).replaceAll('\\', '/')]]);
+    const output = metafile.outputs[relative('.', path).replaceAll('\\', '/')];
+    const packages = packagesIn([output as Output]);
     for (const folder of packages) bundled.add(folder);
     const notices = [...new Set([...alsoOf(text), ...packages])];
     let content = text;

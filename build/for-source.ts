@@ -5,8 +5,8 @@
  * Browsers don't run TypeScript, and a node's thread would take many times longer to start if it
  * loaded its modules one by one.
  */
-import { buildPages } from './pages.js';
-import { buildThreads } from './threads.js';
+import { buildPages } from './pages.ts';
+import { buildThreads } from './threads.ts';
 
 process.chdir(`${import.meta.dirname}/..`);
 await Promise.all([buildThreads('.cache/bundles', (module) => `${module}.ts`), buildPages()]);

@@ -7,24 +7,26 @@
  */
 import { gzipSync } from 'node:zlib';
 
-/**
- * @typedef {object} Source
- * @property {string} text
- * @property {string[]} packages The folders of the packages that have code in it.
- */
+export interface Source {
+  readonly text: string;
+  /** The folders of the packages that have code in it. */
+  readonly packages: readonly string[];
+}
 
-/** @param {Record<string, Source>} sources By the name of the constant that stands for each. */
-export function embed(sources) {
+export interface Embedded {
+  /** For the option of esbuild. */
+  readonly define: Record<string, string>;
+  /** The packages that a script has through these files. */
+  packagesIn(script: string): string[];
+}
+
+/** @param sources By the name of the constant that stands for each. */
+export function embed(sources: Record<string, Source>): Embedded {
   const files = Object.entries(sources).map(([name, { text, packages }]) => {
     return { name, packages, base64: gzipSync(text, { level: 9 }).toString('base64') };
   });
   return {
-    /** For the option of esbuild. */
     define: Object.fromEntries(files.map(({ name, base64 }) => [name, JSON.stringify(base64)])),
-    /**
-     * The packages that a script has through these files.
-     * @param {string} script
-     */
     packagesIn(script) {
       const joined = script.replaceAll('\\\n', '');
       return files.flatMap(({ base64, packages }) => (joined.includes(base64) ? packages : []));

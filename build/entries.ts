@@ -3,17 +3,18 @@
  * `npm run entries` writes it into package.json and tsconfig.json.
  */
 
-/**
- * @typedef {object} Entry
- * @property {string} name Of its files in lib/src/.
- * @property {string} specifier What a program imports.
- * @property {string} module Below src/, without an extension.
- * @property {'cluster' | 'alone' | 'feature'} kind It contains a cluster, is of use without one, or
- *   uses a store and contains none of its code.
- */
+export interface Entry {
+  /** The name of its files in lib/src/. */
+  readonly name: string;
+  /** What a program imports. */
+  readonly specifier: string;
+  /** Its path below src/, without an extension. */
+  readonly module: string;
+  /** It contains a cluster, is of use without one, or uses a store and contains none of its code. */
+  readonly kind: 'cluster' | 'alone' | 'feature';
+}
 
-/** @type {readonly Entry[]} */
-export const entries = [
+const rows: readonly [name: string, module: string, kind: Entry['kind']][] = [
   ['index', 'index', 'cluster'],
   ['actor', 'actor/index', 'alone'],
   ['cache', 'features/cache/index', 'feature'],
@@ -29,9 +30,8 @@ export const entries = [
   ['socket.io', 'features/adapters/socket-io/index', 'feature'],
   ['test', 'lab/test/index', 'cluster'],
   ['unstorage', 'features/adapters/unstorage/index', 'feature'],
-].map(([name, module, kind]) => {
-  if (!['cluster', 'alone', 'feature'].includes(kind)) {
-    throw new RangeError(`${name} has the kind '${kind}'; expected cluster, alone or feature`);
-  }
+];
+
+export const entries: readonly Entry[] = rows.map(([name, module, kind]) => {
   return { name, module, kind, specifier: name === 'index' ? 'balsa' : `balsa/${name}` };
 });
