@@ -11,18 +11,18 @@
  *    store. Acts that report a revision get a *mark*, a fixed place in revision order
  *    (`store-problem.ts`). A revision that only a watch has seen gets a mark without an act.
  * 3. Search for an order of the acts that the model accepts (`store-space.ts`).
- * 4. If none is found, pick the operation to blame.
+ * 4. If none is found, pick the operation to blame (`store-blame.ts`).
  */
 import { stuckAfter } from '../entry-list.ts';
 import { findLateWrite, withFences } from '../fences.ts';
-import { fullLabelOf, locationOf } from '../label.ts';
 import { tokenMisuses } from '../lock-holders.ts';
 import { findKeyMisuse, mergeByOnceKey } from '../once-keys.ts';
 import { failsWithoutCondition, type Operation } from '../operation.ts';
 import { type Contradiction, findInconsistentRetry, mergeRetries } from '../retries.ts';
 import { type Exhausted, type SearchLimits, search, type Verdict } from '../search.ts';
 import type { Act } from './store-acts.ts';
-import { type StoreProblem, storeProblem } from './store-problem.ts';
+import { blame } from './store-blame.ts';
+import { storeProblem } from './store-problem.ts';
 import { StoreSpace } from './store-space.ts';
 
 /** The result for a whole store (see `PartResult`). Operations are indexes into the history. */
@@ -67,43 +67,11 @@ export function checkStore(operations: readonly Operation[], limits: SearchLimit
     const [urgent = 0] = stuckAfter(problem, problem.required, order);
     return { ...found, stuck: [numberOf(problem.acts[urgent] as Act)], reason: undefined };
   }
-  const { act, reason } = blame(problem, space, order);
+  const { act, reason } = blame(problem, space.transitions, order);
   return { ...found, stuck: [numberOf(act)], reason };
 }
 
 function findGroundlessFailure(operations: readonly Operation[]): Contradiction | undefined {
   const call = operations.find(failsWithoutCondition);
   return call && { call, reason: 'it reported that its condition did not hold, but it has none' };
-}
-
-/** Picks the act at which the partial linearization `order` gets stuck, and explains why. */
-function blame(
-  problem: StoreProblem,
-  space: StoreSpace,
-  order: Int32Array,
-): { readonly act: Act; readonly reason: string } {
-  const { acts, marks, required } = problem;
-  const [urgent = 0] = stuckAfter(problem, required, order);
-  const state = order.reduce((before, act) => space.step(before, act), space.initial);
-  const mark = marks[space.nextMark(state)];
-  const act = acts[urgent] as Act;
-  if (act.revision === undefined || mark === undefined || mark.act === urgent) {
-    return { act, reason: space.explainMismatch(state, urgent) };
-  }
-  // The act that returns first is not next in revision order: an earlier revision is blocking it.
-  const earlier = acts[mark.act];
-  if (earlier === undefined) {
-    const [observation] = mark.observations.filter(({ revision }) => revision === mark.revision);
-    const keys = observation?.entries.map(({ seen }) => seen.key).join(', ');
-    const reason = `no operation could have changed ${keys} at revision ${mark.revision}`;
-    return {
-      act: acts.find(({ operation }) => operation === observation?.operation) ?? act,
-      reason,
-    };
-  }
-  const isOpen = (problem.calls[mark.act] as number) < (problem.returns[urgent] as number);
-  if (isOpen) return { act: earlier, reason: space.explainMismatch(state, mark.act) };
-  const other = `'${fullLabelOf(earlier.operation)}' ${locationOf(earlier.operation)}`;
-  const times = `it has revision ${act.revision}, but completed before the start of ${other}`;
-  return { act, reason: `${times}, which has revision ${earlier.revision}` };
 }

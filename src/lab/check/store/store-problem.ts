@@ -23,10 +23,16 @@ import { type Act, Translation } from './store-acts.ts';
 /** One position in the revision order. */
 export interface Mark {
   readonly revision: number;
-  /** The index of the act that created or read this revision, or -1 for an empty mark. */
+  /** The index of the act that created or read this revision, or `noAct` for an empty mark. */
   readonly act: number;
   /** The watch responses that cover this revision, including those that saw no change in it. */
   readonly observations: WatchObservation[];
+}
+
+const noAct = -1;
+
+export function isEmptyMark({ act }: Mark): boolean {
+  return act === noAct;
 }
 
 /**
@@ -145,10 +151,10 @@ function marksOf(acts: readonly Act[], observations: readonly WatchObservation[]
     if (mayWrite(rest)) taken.add(revision);
   }
   for (const { revision } of observations) {
-    if (!taken.has(revision)) marks.push({ revision, act: -1, observations: [] });
+    if (!taken.has(revision)) marks.push({ revision, act: noAct, observations: [] });
     taken.add(revision);
   }
-  const readRank = ({ act }: Mark): number => (act === -1 || mayWrite(acts[act] as Act) ? 0 : 1);
+  const readRank = ({ act }: Mark): number => (act === noAct || mayWrite(acts[act] as Act) ? 0 : 1);
   marks.sort((a, b) => a.revision - b.revision || readRank(a) - readRank(b) || a.act - b.act);
   for (const observation of observations) {
     let at = firstFrom(marks, observation.since + 1);
