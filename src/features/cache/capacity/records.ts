@@ -110,25 +110,6 @@ async function* oneByOne(found: PagedEntries): AsyncGenerator<{ entries: StoreEn
 }
 
 /**
- * Maps the token (id) of each large value to its number of chunks. The number is `Infinity` if the
- * value has a pin, the marker that protects chunks while they are being written.
- */
-export async function chunkTokensOf({ store, keys }: CacheSpace): Promise<Map<string, number>> {
-  const [prefix, tokens] = [`${keys.prefix}c/`, new Map<string, number>()];
-  for (let gt = prefix; ;) {
-    try {
-      for await (gt of store.keys({ prefix, gt })) {
-        const token = gt.slice(prefix.length, gt.lastIndexOf('-'));
-        tokens.set(token, gt.endsWith('-') ? Infinity : (tokens.get(token) ?? 0) + 1);
-      }
-      return tokens;
-    } catch (error) {
-      if (!isRaftError(error, 'RAFT_COMPACTED')) throw error;
-    }
-  }
-}
-
-/**
  * Deletes the records whose keys have not changed since they were read. A changed key keeps its new
  * record. The scanned record is gone in either case, so the caller can count all items as freed.
  */
