@@ -21,7 +21,8 @@ import { etcdErrorIn } from '../failure.ts';
 import type { KeySpace } from '../key-space.ts';
 import { leaseIdOf, serials, widthFor, widthsMs, windowAround } from './expiry-window.ts';
 import { backgroundCall, grantLease } from './lease.ts';
-import { TtlLease, TtlPool } from './ttl-pool.ts';
+import { TtlLease } from './ttl-lease.ts';
+import { TtlPool } from './ttl-pool.ts';
 
 /**
  * A store that has granted no lease for this long uses the narrowest window, because it probably
@@ -50,14 +51,14 @@ export class TtlLeases {
 
   /**
    * Returns a shared or new lease for `keys` keys of a write that starts now. The caller must
-   * increment the lease's `ended` when the write has finished.
+   * call the lease's `endWrite` when the write has finished.
    */
   async take(ttlMs: number, keys: number, remaining: () => CheckedCall): Promise<TtlLease> {
     const { clock } = this.#connection;
     const beganMs = clock.nowMs();
     const lease = await this.#take(ttlMs, keys, remaining);
     if (clock.nowMs() < beganMs + slowMs) return lease;
-    lease.ended += 1;
+    lease.endWrite();
     return await this.#take(ttlMs, keys, remaining);
   }
 
@@ -75,11 +76,10 @@ export class TtlLeases {
     const { clock } = this.#connection;
     const shared = this.#pool.find(this.#expiryOf(ttlMs), ttlMs);
     if (shared) {
-      shared.take(keys, clock.nowMs() + ttlMs);
-      // An empty id means that etcd has not granted the lease yet.
-      if (shared.id === '') await this.#waitFor(shared.granting, remaining());
-      if (shared.id !== '') return shared;
-      shared.ended += 1;
+      shared.beginWrite({ keys, expireAtMs: clock.nowMs() + ttlMs });
+      if (!shared.hasId) await this.#waitFor(shared.granting, remaining());
+      if (shared.hasId) return shared;
+      shared.endWrite();
     }
     const nowMs = clock.nowMs();
     const isNarrow = nowMs >= this.#lastGrantMs + quietMs && ttlMs <= narrowTtlMsMax;
@@ -87,7 +87,7 @@ export class TtlLeases {
     const window = windowAround(expiryMs, isNarrow ? widthsMs[0] : widthFor(ttlMs));
     const grantedMs = Math.ceil((ttlMs + (window.toMs - expiryMs)) / 1_000) * 1_000;
     const lease = new TtlLease(this.#connection, grantedMs, window);
-    lease.take(keys, nowMs + ttlMs);
+    lease.beginWrite({ keys, expireAtMs: nowMs + ttlMs });
     this.#lastGrantMs = nowMs;
     this.#pool.add(lease);
     const granting = this.#grant(lease, grantedMs, remaining);

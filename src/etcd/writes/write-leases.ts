@@ -11,8 +11,8 @@ import type { LeaseId } from '../../api/store.ts';
 import { leaseEnded } from '../../api/store-errors.ts';
 import type { Connection } from '../connection/connection.ts';
 import type { EtcdOperation, Sum } from '../connection/transaction-parts.ts';
+import type { TtlLease } from '../leases/ttl-lease.ts';
 import type { TtlLeases } from '../leases/ttl-leases.ts';
-import type { TtlLease } from '../leases/ttl-pool.ts';
 
 export interface LeaseParts {
   readonly connection: Connection;
@@ -63,12 +63,12 @@ export class WriteLeases {
 
   /** Records that the write was or may have been applied. */
   done(): void {
-    for (const [ttlMs, lease] of this.#taken) if (this.#keys.has(ttlMs)) lease.isWritten = true;
+    for (const [ttlMs, lease] of this.#taken) if (this.#keys.has(ttlMs)) lease.recordApplied();
   }
 
   /** Returns the leases to the pool. Call it only when no attempt can reach etcd any more. */
   release(): void {
-    for (const lease of this.#taken.values()) lease.ended += 1;
+    for (const lease of this.#taken.values()) lease.endWrite();
     this.#taken.clear();
   }
 
