@@ -358,7 +358,7 @@ function outcomeClause({ options, failedOutcome }: Batch): string {
 
 /** Returns the batch's most recent failure. An attempt in flight counts as a lost response. */
 function lastFailureOf(batch: Batch): AttemptFailure | undefined {
-  if (!batch.delivery.isSent) return batch.delivery.lastFailure;
+  if (batch.state !== 'sent') return batch.delivery.lastFailure;
   return { nodeId: batch.delivery.nodeId, reason: 'silent' };
 }
 

@@ -4,12 +4,7 @@
  * request. A `ClientRoute` is a destination for batches (the leader, or one specific node), with a
  * session and two _outboxes_ (`BatchOutbox`), one for reads and one for writes.
  *
- *     open ──seal──> queued ──send──> sent ──response──> settled
- *                      ^               │ rejection, timeout, death of the node
- *                      └───────────────┘
- *
- * `Batcher` fills a batch, seals it and hands it to `Requests`, which owns it from then on. The
- * state of its send attempts is its `BatchDelivery`, which only `Sender` and its components change.
+ * `BatchState` below shows the life of a batch, and which class moves it on.
  *
  * The client keeps the encoded bytes until the batch is settled, so that a retry carries the same
  * bytes and the same serial numbers, and is applied only once (dissertation §6.3).
@@ -30,9 +25,50 @@ import type { NodeId } from '../../raft/index.ts';
 import type { Backlog } from './backlog.ts';
 import { BatchQueue } from './batch-queue.ts';
 import { ClientSession, type InternalCommand } from './client-session.ts';
+import type { ResponseParts } from './response-parts.ts';
 
 export type Resolve = (value: unknown) => void;
 export type Reject = (reason: unknown) => void;
+
+/**
+ * Where a batch is in the client's request loop.
+ *
+ *                     ┌──── 3 ────┐
+ *                     v           │
+ *     new ── 1 ──> queued ─ 2 ─> sent ── 5 ──> settled <── 7 ──┐
+ *                     │                                        │
+ *                     └─ 4 ─> given-up       (any) ── 6 ──> in-doubt
+ *
+ * | Step | Made by          | When                                                              |
+ * | ---- | ---------------- | ----------------------------------------------------------------- |
+ * | 1    | `Sender`         | `Batcher` has sealed the batch, and `Requests` has submitted it   |
+ * | 2    | `Transmitter`    | A node can accept the batch, and a write has its serial numbers   |
+ * |      |                  | from `SerialAssigner`                                             |
+ * | 3    | `Sender`         | `ResponseHandler` has seen a rejection, a deferral or only some   |
+ * |      |                  | results, or `Requests` a silent or dead node, or a new leader     |
+ * | 4    | `Sender`         | All attempts were rejected, and the deadline is too near to retry |
+ * | 5    | `PendingBatches` | All calls have their results, or the batch fails. This can happen |
+ * |      |                  | in any earlier state too                                          |
+ * | 6    | `PendingBatches` | A write fails, but may have been applied                          |
+ * | 7    | `Requests`       | `error.settle()` has found out whether it was                     |
+ *
+ * These classes call each other in one direction only, from left to right:
+ *
+ *     Batcher > Requests > ResponseHandler > PendingBatches > Sender > SerialAssigner > Transmitter
+ */
+export type BatchState =
+  /** Being filled with calls, or not yet handed to `Sender`. */
+  | 'new'
+  /** Waits in its outbox. A response to an earlier attempt can still settle it. */
+  | 'queued'
+  /** In no queue. `delivery` describes the current attempt. */
+  | 'sent'
+  /** Only waits for its deadline. It can never be applied, so later batches do not wait for it. */
+  | 'given-up'
+  /** All calls are resolved or rejected, and the buffer is released. */
+  | 'settled'
+  /** Like `settled`, but the nodes keep the response if they can, for `error.settle()`. */
+  | 'in-doubt';
 
 /** The options that all calls in a batch share. */
 export interface BatchOptions {
@@ -127,7 +163,7 @@ export class Batch {
   countedHeapBytes = 0;
   /** The number of commands in the body. A read has one command per key. */
   commands = 0;
-  isSettled = false;
+  state: BatchState = 'new';
   /** Listens to the calls' abort signal until the batch is settled. */
   abortListener: Disposable | undefined;
 
@@ -156,13 +192,18 @@ export class Batch {
    */
   registers: ClientSession<Batch> | undefined;
   /** The parts of a multi-frame response that have arrived so far. */
-  fragments: Fragments | undefined;
+  responseParts: ResponseParts | undefined;
   readonly delivery: Readonly<BatchDelivery> = new BatchDelivery();
 
   constructor(options: BatchOptions, memory: Buffer, deadlineMs: number) {
     this.options = options;
     this.memory = memory;
     this.deadlineMs = deadlineMs;
+  }
+
+  /** Whether all calls are resolved or rejected. */
+  get isSettled(): boolean {
+    return this.state === 'settled' || this.state === 'in-doubt';
   }
 
   /** The outbox in which this batch waits to be sent. */
@@ -195,7 +236,7 @@ export class Batch {
    */
   dropBytes(): void {
     this.memory = noBytes;
-    this.fragments = undefined;
+    this.responseParts = undefined;
   }
 
   /** Releases the calls' resolve and reject functions, which would keep their results alive. */
@@ -252,19 +293,7 @@ export class BatchDelivery {
   sequence = 0;
   /** The preceding batch in the same session. */
   previous: Batch | undefined;
-  /**
-   * Whether the batch failed but may have been applied. The nodes then keep its response for as
-   * long as they can, so that `error.settle()` can retrieve it.
-   */
-  isInDoubt = false;
-  /**
-   * Whether the batch only waits for its deadline: every attempt was rejected, and no further one
-   * will be made. It can never be applied, so later batches don't wait for it.
-   */
-  hasGivenUp = false;
 
-  /** False while the batch waits in its outbox. */
-  isSent = false;
   /**
    * The request id and the number of the current attempt (`transmitter.ts`). The following fields
    * say which incarnation (run) of which node it was sent to, and when.
@@ -297,32 +326,6 @@ export class BatchDelivery {
    */
   isDetoured = false;
   lastFailure: AttemptFailure | undefined;
-}
-
-/** Reassembles a response that was split into several frames, which may arrive in any order. */
-export class Fragments {
-  /**
-   * The attempt that the parts respond to. Parts of two different responses must never be mixed.
-   */
-  readonly requestId: number;
-  readonly bytes: Buffer;
-  readonly #offsets = new Set<number>();
-  #left: number;
-
-  constructor(requestId: number, total: number) {
-    this.requestId = requestId;
-    this.bytes = Buffer.alloc(total);
-    this.#left = total;
-  }
-
-  /** Adds a part, unless it is a duplicate. Returns true when the response is complete. */
-  add(part: Uint8Array, offset: number): boolean {
-    if (this.#offsets.has(offset) || offset + part.length > this.bytes.length) return false;
-    this.#offsets.add(offset);
-    this.bytes.set(part, offset);
-    this.#left -= part.length;
-    return this.#left === 0;
-  }
 }
 
 /**

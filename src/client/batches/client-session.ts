@@ -27,14 +27,14 @@ import { BatchQueue } from './batch-queue.ts';
 /** The fields of a batch (`batch.ts`) that a session uses. The session modifies only `previous`. */
 interface NumberedBatch<Batch> {
   readonly isSettled: boolean;
+  /** See `BatchState`. */
+  readonly state: 'new' | 'queued' | 'sent' | 'given-up' | 'settled' | 'in-doubt';
   readonly commands: number;
   readonly codes: readonly number[];
   readonly options: { readonly serial?: number | undefined };
   readonly delivery: {
     readonly sequence: number;
     readonly firstSerial: number;
-    readonly isInDoubt: boolean;
-    readonly hasGivenUp: boolean;
     readonly session: unknown;
     previous: Batch | undefined;
   };
@@ -76,7 +76,7 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
    * unknown outcome, which the application may still query with `error.settle()`.
    */
   readonly #numbered = new BatchQueue<Batch>(
-    (batch) => !needsResponse(batch) && !batch.delivery.isInDoubt,
+    (batch) => !needsResponse(batch) && batch.state !== 'in-doubt',
   );
   #next = 1;
   #last: Batch | undefined;
@@ -129,7 +129,7 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
     if (this.#deferral !== 'none' && !this.#resume()) return false;
     for (;;) {
       const inFlight = this.#next - this.lowestSerial;
-      const isInDoubt = this.#numbered.peek()?.delivery.isInDoubt === true;
+      const isInDoubt = this.#numbered.peek()?.state === 'in-doubt';
       const window = isInDoubt ? this.#serialWindowMax : this.#window;
       if (inFlight === 0 || inFlight + commands <= window) return true;
       if (!isInDoubt) return false;
@@ -159,7 +159,7 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
   takeDoubts(): readonly Batch[] {
     if (this.#deferral !== 'draining' || this.lastOpen()) return none;
     this.#deferral = 'settling-doubts';
-    const doubts = this.#numbered.takeAll().filter(({ delivery }) => delivery.isInDoubt);
+    const doubts = this.#numbered.takeAll().filter(({ state }) => state === 'in-doubt');
     for (const batch of doubts) this.#numbered.push(batch);
     return doubts;
   }
@@ -247,6 +247,6 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
   }
 }
 
-function needsResponse<Batch>({ isSettled, delivery }: NumberedBatch<Batch>): boolean {
-  return !isSettled && !delivery.hasGivenUp;
+function needsResponse<Batch>({ isSettled, state }: NumberedBatch<Batch>): boolean {
+  return !isSettled && state !== 'given-up';
 }

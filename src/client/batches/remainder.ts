@@ -52,7 +52,7 @@ export function dropCompleted(batch: Batch, count: number): number {
   for (const list of [batch.codes, batch.resolves, batch.rejects, batch.commits]) {
     list?.splice(0, calls);
   }
-  batch.fragments = undefined;
+  batch.responseParts = undefined;
   return calls;
 }
 

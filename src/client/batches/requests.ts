@@ -1,25 +1,20 @@
 /**
- * The store client's request loop. `Requests` tracks every batch (a group of calls sent as one
- * request) from its submission until it is settled. It dispatches the frames (binary messages) that
- * arrive from the nodes, and handles timeouts, leader changes and node deaths. `Sender` decides
- * when and where each batch is sent, and `ResponseHandler` handles the responses and rejections.
+ * The store client's request loop. `Requests` drives every batch (a group of calls sent as one
+ * request) from its submission until it is settled. It dispatches the frames that arrive from the
+ * nodes, and handles timeouts, leader changes and node deaths. `Sender` decides when and where each
+ * batch is sent, `ResponseHandler` handles the responses and rejections, and `PendingBatches` ends
+ * a batch. `BatchState` in `batch.ts` shows how they work together.
  *
  * All work happens at one of three points: in `submit`, in `turn` when frames have arrived, or in a
  * _pass_. A pass is a periodic check for expired deadlines, overdue responses and dead nodes. It
  * runs from a single timer (`PassTimer`) that is set only while calls are pending, so the client
  * keeps the process alive exactly as long as it has work, and a call needs no timer of its own.
- *
- * A batch is settled exactly once, by whichever comes first: a response to any of its attempts, its
- * deadline, an abort, or the client closing.
  */
 
 import type { Frame } from '../../actor/mailbox/mailbox.ts';
-import { BudgetShare, type CallKind } from '../../api/call-budget.ts';
-import { OutstandingBytes } from '../../api/client-limits.ts';
+import type { OutstandingBytes } from '../../api/client-limits.ts';
 import { type CodecName, codecs } from '../../api/codec.ts';
 import { stopped } from '../../api/store-errors.ts';
-import { failureOf, outcomeClaimedBy, type Settle } from '../../api/write-outcome.ts';
-import type { FailedOutcome } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
 import { type Clock, systemClock } from '../../base/time/clock.ts';
 import { onAbort } from '../../base/time/on-abort.ts';
@@ -39,14 +34,15 @@ import type { Background } from './background.ts';
 import { type AttemptFailure, type Batch, ClientRoute } from './batch.ts';
 import { BatchPool } from './batch-pool.ts';
 import { PassTimer } from './pass-timer.ts';
+import { PendingBatches } from './pending-batches.ts';
 import { isResendDue } from './resend-timeout.ts';
-import { type RequestLoop, ResponseHandler } from './response-handler.ts';
+import { ResponseHandler } from './response-handler.ts';
 import { Sender } from './sender.ts';
 import type { SenderReport } from './sender-parts.ts';
 import { type ClaimSender, settleAhead, settleCall } from './settlement.ts';
 import { WaitSignal } from './wait-signal.ts';
 
-export class Requests implements RequestLoop {
+export class Requests {
   readonly limits: ResolvedClientOptions;
   readonly bounds: ClientBounds;
   readonly clock: Clock;
@@ -68,8 +64,6 @@ export class Requests implements RequestLoop {
    * removed when its thread exits.
    */
   readonly owner: string;
-  /** The newest store revision seen in any response. */
-  newestRevision = 0;
   /**
    * Called with the body of each `lock-news` frame, which reports changes to this client's locks.
    * The bytes are valid only during the call.
@@ -78,14 +72,13 @@ export class Requests implements RequestLoop {
   /** Called when a node reports a new leader, or a new term of the same leader. */
   onLeaderChange: (() => void) | undefined;
   background: Background | undefined;
-  readonly #outstanding: Readonly<Record<CallKind, OutstandingBytes>>;
   readonly #actor: ClientActor;
   readonly #failures: FailureBoard | undefined;
   readonly #wait: WaitSignal;
   readonly #sender: Sender;
   readonly #responses: ResponseHandler;
   readonly #passTimer: PassTimer;
-  readonly #unsettled = new Set<Batch>();
+  readonly #pending: PendingBatches;
   /**
    * Sends the requests with which `error.settle()` finds out whether a failed write was applied.
    */
@@ -98,7 +91,6 @@ export class Requests implements RequestLoop {
    * thread.
    */
   #doomed: { readonly batch: Batch; readonly reason: unknown }[] = [];
-  #pendingCalls = 0;
   /**
    * Returns false while no process runs the nodes of a shared store. Always true for other stores.
    */
@@ -116,12 +108,6 @@ export class Requests implements RequestLoop {
     this.#isShared = peer !== undefined;
     this.limits = resolveClientOptions(options);
     this.hostCodec = peer?.hostCodec ?? this.limits.codec;
-    const counter = (kind: CallKind): OutstandingBytes =>
-      new OutstandingBytes(
-        this.limits.outstandingBytesMax,
-        budget && new BudgetShare(budget, kind),
-      );
-    this.#outstanding = { reads: counter('reads'), writes: counter('writes') };
     this.clock = clock;
     this.routing = new Routing(members, actor.space, (node) => actor.link(node) !== undefined);
     this.#actor = actor;
@@ -133,7 +119,22 @@ export class Requests implements RequestLoop {
     const { routing, owner } = this;
     const { resendMs } = this.limits;
     this.#sender = new Sender({ actor, routing, clock, prng, owner, bounds, resendMs });
-    this.#responses = new ResponseHandler(this, this.#sender, codecs[this.limits.codec]);
+    this.#pending = new PendingBatches({
+      sender: this.#sender,
+      pool: this.pool,
+      wait: this.#wait,
+      outstandingBytesMax: this.limits.outstandingBytesMax,
+      budget,
+      settleCall: (batch, at) => settleCall(this.#claims, batch, at),
+    });
+    this.#responses = new ResponseHandler({
+      pending: this.#pending,
+      sender: this.#sender,
+      routing,
+      passTimer: this.#passTimer,
+      clock,
+      codec: codecs[this.limits.codec],
+    });
     this.defaultRoute = this.addRoute(undefined);
     this.#claims = this.#createClaimSender();
   }
@@ -149,17 +150,19 @@ export class Requests implements RequestLoop {
       },
       timeoutMs: this.limits.requestTimeoutMs,
       nowMs: () => this.clock.nowMs(),
-      dropResponse: (batch) => this.#sender.dropResponse(batch),
+      dropResponse: (batch) => {
+        batch.state = 'settled';
+      },
       submit: (claim, batch) => {
         this.#sender.shareSerials(claim, batch);
-        this.#pendingCalls += 1;
+        this.#pending.calls += 1;
         this.submit(claim);
       },
     };
   }
 
   get counters(): ClientCounters {
-    const pendingCalls = this.#pendingCalls;
+    const pendingCalls = this.#pending.calls;
     const readers = this.background?.size ?? 0;
     return {
       refusals: this.#responses.rejections,
@@ -170,25 +173,34 @@ export class Requests implements RequestLoop {
     };
   }
 
+  /** The newest store revision seen in any response or watch report. */
+  get newestRevision(): number {
+    return this.#responses.newestRevision;
+  }
+
+  set newestRevision(revision: number) {
+    this.#responses.newestRevision = revision;
+  }
+
   /** The number of unsettled calls, including those in a batch that is still being filled. */
   get pendingCalls(): number {
-    return this.#pendingCalls;
+    return this.#pending.calls;
   }
 
   /**
    * Adjusts `pendingCalls` for calls that were added to an open batch or, if `count` is negative,
-   * rejected before it was submitted or completed by a partial response.
+   * rejected before it was submitted.
    */
   countCalls(count: number): void {
-    this.#pendingCalls += count;
+    this.#pending.calls += count;
   }
 
   /**
    * Returns the counter of outstanding bytes for reads or for writes. They are counted separately,
    * so that a burst of writes does not make reads fail.
    */
-  outstandingOf({ isRead }: { readonly isRead: boolean }): OutstandingBytes {
-    return isRead ? this.#outstanding.reads : this.#outstanding.writes;
+  outstandingOf(options: { readonly isRead: boolean }): OutstandingBytes {
+    return this.#pending.outstandingOf(options);
   }
 
   /** Creates a route to the node `pin`, or to the leader if `pin` is `undefined`. */
@@ -201,15 +213,13 @@ export class Requests implements RequestLoop {
   /** Takes ownership of a sealed batch, and sends it as soon as possible. */
   submit(batch: Batch): void {
     const { signal } = batch.options;
-    this.#unsettled.add(batch);
-    batch.countedBytes = batch.byteLength;
-    batch.countedHeapBytes = batch.heapBytes;
-    this.outstandingOf(batch.options).count(batch.countedBytes, batch.countedHeapBytes);
+    this.#pending.add(batch);
     if (this.#isClosed || signal?.aborted) {
-      this.fail(batch, this.#isClosed ? stopped('rejected') : signal?.reason);
+      this.#pending.fail(batch, this.#isClosed ? stopped('rejected') : signal?.reason);
       return;
     }
-    if (signal) batch.abortListener = onAbort(signal, () => this.fail(batch, signal.reason));
+    if (signal)
+      batch.abortListener = onAbort(signal, () => this.#pending.fail(batch, signal.reason));
     this.schedulePass();
     const lost = this.#lostMajority();
     if (lost && needsMajority(batch, lost, this.routing)) {
@@ -245,7 +255,8 @@ export class Requests implements RequestLoop {
   /** Rejects all pending calls with `RAFT_STOPPED`. */
   close(): void {
     this.#isClosed = true;
-    for (const batch of [...this.#unsettled]) this.fail(batch, stopped(batch.failedOutcome));
+    for (const batch of [...this.#pending.batches])
+      this.#pending.fail(batch, stopped(batch.failedOutcome));
     this.#passTimer.cancel();
     this.background?.close();
     // The application may keep a closed client, which must not keep ring buffers or pooled buffers
@@ -259,9 +270,9 @@ export class Requests implements RequestLoop {
   #handleReports(reports: readonly SenderReport[]): void {
     if (reports.length === 0) return;
     for (const report of reports) {
-      if (report.kind === 'registering') this.#unsettled.add(report.batch);
+      if (report.kind === 'registering') this.#pending.addRegistration(report.batch);
       else if (report.kind === 'in-doubt') settleAhead(this.#claims, report.batch);
-      else this.fail(report.batch, report.reason);
+      else this.#pending.fail(report.batch, report.reason);
     }
   }
 
@@ -297,10 +308,9 @@ export class Requests implements RequestLoop {
    * paused or partitioned.
    */
   #followLeader(): void {
-    for (const batch of this.#unsettled) {
-      const { isSent, nodeId } = batch.delivery;
-      const isElsewhere = isSent && nodeId !== this.routing.leaderId;
-      if (isElsewhere && batch.options.route.pin === undefined) this.retry(batch, 'silent');
+    for (const batch of this.#pending.batches) {
+      const isElsewhere = batch.state === 'sent' && batch.delivery.nodeId !== this.routing.leaderId;
+      if (isElsewhere && batch.options.route.pin === undefined) this.#retry(batch, 'silent');
     }
   }
 
@@ -315,41 +325,41 @@ export class Requests implements RequestLoop {
     this.turn();
     const doomed = this.#doomed;
     this.#doomed = [];
-    for (const { batch, reason } of doomed) this.fail(batch, reason);
+    for (const { batch, reason } of doomed) this.#pending.fail(batch, reason);
     const nowMs = this.clock.nowMs();
     const lost = this.#lostMajority();
-    for (const batch of this.#unsettled) {
+    for (const batch of this.#pending.batches) {
       if (lost && needsMajority(batch, lost, this.routing)) {
-        this.fail(batch, majorityLost(batch, lost, this.#isShared));
+        this.#pending.fail(batch, majorityLost(batch, lost, this.#isShared));
       } else {
         this.#inspect(batch, nowMs);
       }
     }
     this.background?.review();
-    if (this.#pendingCalls > 0 || this.background?.pollPendingChanges(nowMs)) {
-      this.#wait.pass(this.#unsettled, nowMs);
+    if (this.#pending.calls > 0 || this.background?.pollPendingChanges(nowMs)) {
+      this.#wait.pass(this.#pending.batches, nowMs);
       this.#handleReports(this.#sender.pumpAll());
       if (this.#hasHost()) this.schedulePass();
-      else if (!this.#isClosed) this.#passTimer.scheduleSlow(this.#unsettled, nowMs);
+      else if (!this.#isClosed) this.#passTimer.scheduleSlow(this.#pending.batches, nowMs);
       return;
     }
     this.#wait.end();
     // Only session registrations are left, and no caller is waiting for them.
-    for (const batch of [...this.#unsettled]) this.fail(batch, undefined);
+    for (const batch of [...this.#pending.batches]) this.#pending.fail(batch, undefined);
   };
 
   #inspect(batch: Batch, nowMs: number): void {
     const { resendMs } = this.limits;
     const { sentBytes } = this.#sender.transmitter;
     if (nowMs >= batch.deadlineMs) {
-      this.fail(batch, timedOut(batch, batch.outbox.lastFailure));
+      this.#pending.fail(batch, timedOut(batch, batch.outbox.lastFailure));
     } else if (this.#hasDied(batch)) {
       this.#handleNodeDeath(batch);
     } else if (isResendDue(batch, { resendMs, sentBytes, nowMs })) {
       this.#silences += 1;
       this.routing.suspect(batch.delivery.nodeId, nowMs);
       this.#sender.transmitter.abandon(batch);
-      this.retry(batch, 'silent');
+      this.#retry(batch, 'silent');
     }
   }
 
@@ -368,13 +378,14 @@ export class Requests implements RequestLoop {
   }
 
   #handleDeadNodes(): void {
-    for (const batch of this.#unsettled) if (this.#hasDied(batch)) this.#handleNodeDeath(batch);
+    for (const batch of this.#pending.batches)
+      if (this.#hasDied(batch)) this.#handleNodeDeath(batch);
     this.background?.review();
   }
 
-  #hasDied({ delivery }: Batch): boolean {
-    const { isSent, nodeId, actor, incarnation } = delivery;
-    if (!isSent) return false;
+  #hasDied({ state, delivery }: Batch): boolean {
+    const { nodeId, actor, incarnation } = delivery;
+    if (state !== 'sent') return false;
     // Compare the actor too, because the id of a node that never voted may be reused for another
     // node.
     const { routing } = this;
@@ -383,47 +394,13 @@ export class Requests implements RequestLoop {
 
   #handleNodeDeath(batch: Batch): void {
     this.routing.died(batch.delivery.nodeId);
-    if (batch.options.route.pin === undefined) this.retry(batch, 'died');
-    else this.fail(batch, nodeDown(batch, batch.delivery.nodeId, this.routing));
+    if (batch.options.route.pin === undefined) this.#retry(batch, 'died');
+    else this.#pending.fail(batch, nodeDown(batch, batch.delivery.nodeId, this.routing));
   }
-
-  // ── retrying and settling; `ResponseHandler` calls these methods too ──
 
   /** Queues a batch to be sent again after its current attempt failed. */
-  retry(batch: Batch, reason: AttemptFailure['reason']): void {
+  #retry(batch: Batch, reason: AttemptFailure['reason']): void {
     this.#sender.retry(batch, reason);
     this.schedulePass();
-  }
-
-  /**
-   * Rejects the calls of a batch. Every batch that fails goes through here, so that the reported
-   * outcome (`rejected` or `unknown`) always reflects the batch's own attempts, whatever outcome
-   * `reason` carries.
-   */
-  fail(batch: Batch, reason: unknown, outcome: FailedOutcome = batch.failedOutcome): void {
-    if (batch.isSettled) return;
-    if (batch.delivery.attempts > 0) this.#wait.giveUp();
-    this.#sender.transmitter.abandon(batch);
-    this.retire(batch);
-    // Only balsa's own errors have `settle()`, so the response is worth keeping only for those.
-    if (outcome === 'unknown' && outcomeClaimedBy(reason) !== undefined)
-      this.#sender.keepResponse(batch);
-    for (const [at, reject] of batch.rejects.entries()) {
-      const settle: Settle = () => settleCall(this.#claims, batch, at);
-      reject(batch.options.isRead ? reason : failureOf(reason, outcome, settle));
-    }
-    batch.dropCalls();
-  }
-
-  /** Marks a batch as settled, and releases its buffer and its share of the client's limits. */
-  retire(batch: Batch): void {
-    batch.isSettled = true;
-    this.#unsettled.delete(batch);
-    this.#sender.forget(batch);
-    this.#pendingCalls -= batch.codes.length;
-    this.outstandingOf(batch.options).count(-batch.countedBytes, -batch.countedHeapBytes);
-    batch.abortListener?.[Symbol.dispose]();
-    this.pool.release(batch.memory);
-    batch.dropBytes();
   }
 }

@@ -26,8 +26,8 @@ export function isResendDue(
   batch: Batch,
   { resendMs, sentBytes, nowMs }: Record<'resendMs' | 'sentBytes' | 'nowMs', number>,
 ): boolean {
-  const { isSent, sentAtMs, earlierIds, backlog, number } = batch.delivery;
-  if (!isSent) return false;
+  const { sentAtMs, earlierIds, backlog, number } = batch.delivery;
+  if (batch.state !== 'sent') return false;
   const { largestResponseBytes, partAtMs } = batch.outbox;
   const attempts = Math.min(1 + (earlierIds?.length ?? 0), attemptsMax);
   const resendTimeoutMs = resendMs + (sentBytes + attempts * largestResponseBytes) / bytesPerMs;

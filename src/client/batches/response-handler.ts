@@ -1,22 +1,31 @@
 /**
- * Handles the frames (binary messages) with which a node responds to a batch (a group of calls that
- * the store client sent as one request). A frame is a complete response, one part of a large
- * response, a notice that the node is still working on the batch, or a rejection.
+ * Decides what becomes of a batch when a node responds to it. `Requests` passes each such frame to
+ * `receive`, and afterwards sends whatever was queued. `batch.ts` shows the states of a batch.
  *
- * `ResponseHandler` finds the batch by the frame's request id, and decides what becomes of it: the
- * batch is completed, fails, or is queued to be sent again, in whole or in part. `responses.ts`
- * decodes the results of the individual calls.
+ * | The node sends                       | The batch is                                        |
+ * | ------------------------------------ | --------------------------------------------------- |
+ * | The results of all calls             | Completed                                           |
+ * | The results of the first calls       | Shortened to the other calls, and queued again      |
+ * | A deferral (`client-session.ts`)     | Queued again, to get new serial numbers             |
+ * | That the session has expired         | Queued for a new session, or failed if it may have  |
+ * |                                      | been applied                                        |
+ * | A part of a response                 | Kept waiting until all parts have arrived           |
+ * | That the write is in the log         | Kept waiting, with a new resend timeout             |
+ * | A rejection that a retry can fix     | Queued again, usually after a back-off              |
+ * | Any other rejection, or invalid data | Failed                                              |
+ *
+ * A batch may have been sent several times. Each of these _attempts_ has its own request id, and a
+ * response to any of them counts.
  */
 
 import type { Frame } from '../../actor/mailbox/mailbox.ts';
 import type { Codec } from '../../api/codec.ts';
-import type { FailedOutcome } from '../../base/errors.ts';
 import type { Clock } from '../../base/time/clock.ts';
 import type { ByteRange } from '../../protocol/bytes.ts';
 import { op } from '../../protocol/command.ts';
 import {
   clientFrame,
-  partHeaderBytes,
+  type RejectionReason,
   rejectionBytes,
   rejectionReason,
 } from '../../protocol/frames.ts';
@@ -24,53 +33,63 @@ import { ResponseReader } from '../../protocol/response.ts';
 import type { NodeId } from '../../raft/index.ts';
 import { namesFull, noSpace, permanentRejection, sessionExpired } from '../failure.ts';
 import type { Routing } from '../routing/routing.ts';
-import { type AttemptFailure, type Batch, Fragments } from './batch.ts';
+import type { Batch } from './batch.ts';
+import type { PassTimer } from './pass-timer.ts';
+import type { PendingBatches } from './pending-batches.ts';
 import { dropCompleted, hasRemainder } from './remainder.ts';
+import { isWholeResponse, ResponseParts, readPart } from './response-parts.ts';
 import { registeredClientId, settleReads, settleWrites } from './responses.ts';
 import type { Sender } from './sender.ts';
 
-/** What the handler needs from the request loop, `Requests`, where these members are documented. */
-export interface RequestLoop {
+export interface HandlerParts {
+  readonly pending: PendingBatches;
+  readonly sender: Sender;
   readonly routing: Routing;
+  readonly passTimer: PassTimer;
   readonly clock: Clock;
-  newestRevision: number;
-  countCalls(count: number): void;
-  retry(batch: Batch, reason: AttemptFailure['reason']): void;
-  fail(batch: Batch, reason: unknown, outcome?: FailedOutcome): void;
-  retire(batch: Batch): void;
+  readonly codec: Codec;
+}
+
+interface Rejection {
+  readonly nodeId: NodeId;
+  readonly requestId: number;
+  readonly reason: RejectionReason;
+  /** The actor id of the leader as far as the node knows, or `noActor`. */
+  readonly leader: number;
 }
 
 export class ResponseHandler {
   /** The number of attempts that the nodes have rejected. */
   rejections = 0;
-  readonly #loop: RequestLoop;
-  readonly #sender: Sender;
-  readonly #codec: Codec;
+  /** The newest store revision seen in any response. */
+  newestRevision = 0;
+  readonly #parts: HandlerParts;
+  /** Reused for every response that fits into one frame. It keeps the last one's memory alive. */
   #reader = new ResponseReader();
 
-  constructor(loop: RequestLoop, sender: Sender, codec: Codec) {
-    this.#loop = loop;
-    this.#sender = sender;
-    this.#codec = codec;
+  constructor(parts: HandlerParts) {
+    this.#parts = parts;
   }
 
   /** Handles a frame from `nodeId`. If no batch is waiting for it, it only counts as progress. */
   receive(nodeId: NodeId, frame: Frame): void {
-    const { transmitter } = this.#sender;
-    if (frame.kind !== clientFrame.writePending) {
-      transmitter.recordResponse(frame.source, frame.correlationId);
-    }
-    const batch = transmitter.batchOf(frame.correlationId);
+    const { pending, sender, routing } = this.#parts;
+    const { kind, source, correlationId: requestId } = frame;
+    if (kind !== clientFrame.writePending) sender.transmitter.recordResponse(source, requestId);
+    const batch = sender.transmitter.batchOf(requestId);
     if (batch === undefined) return;
-    this.#loop.routing.recordContact(nodeId);
+    routing.recordContact(nodeId);
     try {
-      if (frame.kind === clientFrame.writeResponse) this.#handleResponse(batch, frame);
-      else if (frame.kind === clientFrame.partOfResponse) this.#handleResponsePart(batch, frame);
-      else if (frame.kind === clientFrame.writePending) this.#sender.postponeResend(batch);
-      else if (frame.kind === clientFrame.refusal) this.#handleRejection(batch, nodeId, frame);
+      if (kind === clientFrame.writeResponse) this.#handleResponse(batch, frame, this.#reader);
+      else if (kind === clientFrame.partOfResponse) this.#handlePart(batch, frame);
+      else if (kind === clientFrame.writePending) sender.postponeResend(batch);
+      else if (kind === clientFrame.refusal) {
+        const rejection = readRejection(nodeId, frame);
+        if (rejection) this.#handleRejection(batch, rejection);
+      }
     } catch (error) {
       // A malformed response fails only its own batch, not the whole client.
-      this.#loop.fail(batch, permanentRejection(batch, 'malformed', error));
+      pending.fail(batch, permanentRejection(batch, 'malformed', error));
     }
   }
 
@@ -79,103 +98,122 @@ export class ResponseHandler {
     this.#reader = new ResponseReader();
   }
 
-  /**
-   * Handles a complete response. A reader keeps its last response alive, so callers pass a
-   * temporary `reader` for a large one.
-   */
-  #handleResponse(batch: Batch, response: ByteRange, reader: ResponseReader = this.#reader): void {
-    reader.reset(response);
-    this.#loop.newestRevision = Math.max(this.#loop.newestRevision, reader.revision);
-    // A _deferral_ means that the nodes did not apply the batch, and that it must be resent under
-    // new serial numbers. A settlement claim (`settlement.ts`) receives the response of the failed
-    // batch that it asks about, so a deferral in that response does not apply to the claim.
-    if (reader.isDeferral && batch.codes[0] !== op.claim) {
-      this.#sender.deferred(batch);
+  #handlePart(batch: Batch, frame: Frame): void {
+    const part = readPart(frame);
+    if (part === undefined) return;
+    if (isWholeResponse(part)) {
+      this.#handleResponse(batch, part, this.#reader);
       return;
     }
-    this.#sender.accepted(batch, reader.byteLength);
-    if (batch.registers) {
-      this.#handleRegistration(batch, registeredClientId(batch, reader));
-    } else if (batch.options.isRead) {
-      settleReads(batch, reader, this.#codec);
-    } else if (!settleWrites(batch, reader)) {
-      if (!this.#sender.expired(batch)) this.#loop.fail(batch, sessionExpired(batch));
-      return;
-    }
-    this.#loop.newestRevision = Math.max(this.#loop.newestRevision, reader.revision);
-    if (hasRemainder(batch, reader.count)) {
-      this.#loop.countCalls(-dropCompleted(batch, reader.count));
-      if (batch.options.isRead) this.#sender.sendRemainder(batch);
-      else this.#sender.deferred(batch);
-      return;
-    }
-    this.#loop.retire(batch);
-    batch.dropCalls();
+    const parts = partsFor(batch, frame.correlationId, part.totalBytes);
+    if (parts === undefined) return;
+    this.#parts.sender.recordResponsePart(batch, part.totalBytes);
+    const response = parts.add(part);
+    // The shared reader would keep this large response alive.
+    if (response) this.#handleResponse(batch, response, new ResponseReader());
   }
 
-  /**
-   * Handles the response to opening a session. `clientId` is 0 if there is no space for its name.
-   */
-  #handleRegistration(registration: Batch, clientId: number): void {
-    this.#sender.registered(registration, clientId);
+  #handleResponse(batch: Batch, response: ByteRange, reader: ResponseReader): void {
+    const { pending, sender } = this.#parts;
+    reader.reset(response);
+    this.#recordRevision(reader);
+    if (isDeferred(batch, reader)) {
+      sender.deferred(batch);
+      return;
+    }
+    sender.accepted(batch, reader.byteLength);
+    if (this.#deliverResults(batch, reader) === 'session-expired') {
+      const isQueued = sender.expired(batch);
+      if (!isQueued) pending.fail(batch, sessionExpired(batch));
+      return;
+    }
+    // The reader has advanced to the revision of the last command.
+    this.#recordRevision(reader);
+    if (hasRemainder(batch, reader.count)) this.#queueRemainder(batch, reader.count);
+    else pending.complete(batch);
+  }
+
+  /** Resolves or rejects each call for which the response has a result. */
+  #deliverResults(batch: Batch, reader: ResponseReader): 'delivered' | 'session-expired' {
+    if (batch.registers) this.#openSession(batch, registeredClientId(batch, reader));
+    else if (batch.options.isRead) settleReads(batch, reader, this.#parts.codec);
+    else if (!settleWrites(batch, reader)) return 'session-expired';
+    return 'delivered';
+  }
+
+  /** `clientId` is 0 if the nodes have no space for the name of another session. */
+  #openSession(registration: Batch, clientId: number): void {
+    const { pending, sender } = this.#parts;
+    sender.registered(registration, clientId);
     if (clientId !== 0) return;
     const reason = namesFull();
-    for (const batch of this.#sender.takeWaiting(registration.options.route)) {
+    for (const batch of sender.takeWaiting(registration.options.route)) {
       // The nodes do not know the session's name, so no earlier call can have applied this write.
-      this.#loop.fail(batch, reason, batch.delivery.doubts.outcome);
+      pending.fail(batch, reason, batch.delivery.doubts.outcome);
     }
   }
 
-  /** Handles one part of a response. The frame starts with the part's offset and the total size. */
-  #handleResponsePart(batch: Batch, { bytes, start, end, correlationId }: Frame): void {
-    if (end - start < partHeaderBytes) return;
-    const offset = bytes.readUInt32LE(start);
-    const total = bytes.readUInt32LE(start + 4);
-    const partStart = start + partHeaderBytes;
-    if (offset === 0 && end - partStart >= total) {
-      this.#handleResponse(batch, { bytes, start: partStart, end });
-      return;
-    }
-    if (batch.fragments?.requestId !== correlationId) {
-      if (batch.fragments?.requestId === batch.delivery.requestId) return;
-      batch.fragments = new Fragments(correlationId, total);
-    }
-    this.#sender.recordResponsePart(batch, total);
-    if (!batch.fragments.add(bytes.subarray(partStart, end), offset)) return;
-    this.#handleResponse(
-      batch,
-      { bytes: batch.fragments.bytes, start: 0, end: total },
-      new ResponseReader(),
-    );
+  /** Queues the calls that follow the first `completedCommands` commands of the batch. */
+  #queueRemainder(batch: Batch, completedCommands: number): void {
+    const { pending, sender } = this.#parts;
+    pending.calls -= dropCompleted(batch, completedCommands);
+    // A response ends early if the results of reads do not fit, or if the nodes defer writes.
+    if (batch.options.isRead) sender.sendRemainder(batch);
+    else sender.deferred(batch);
   }
 
-  /**
-   * Handles a rejection. The frame holds the reason and the actor id of the leader, if it is known.
-   */
-  #handleRejection(
-    batch: Batch,
-    nodeId: NodeId,
-    { bytes, start, end, correlationId }: Frame,
-  ): void {
-    if (end - start < rejectionBytes) return;
-    const reason = rejectionReason(bytes.readUInt32LE(start));
-    const isCurrent = correlationId === batch.delivery.requestId && batch.delivery.isSent;
+  #handleRejection(batch: Batch, { nodeId, requestId, reason, leader }: Rejection): void {
+    const { pending, sender, routing, passTimer, clock } = this.#parts;
     this.rejections += 1;
-    this.#sender.recordRejection(batch, correlationId, reason);
+    sender.recordRejection(batch, requestId, reason);
     if (reason === 'malformed' || reason === 'wrong-machine' || reason === 'response-too-large') {
-      this.#loop.fail(batch, permanentRejection(batch, reason));
+      // Every attempt would get this rejection.
+      pending.fail(batch, permanentRejection(batch, reason));
       return;
     }
-    if (reason === 'stopping') this.#loop.routing.suspect(nodeId, this.#loop.clock.nowMs());
-    const hasOther = this.#loop.routing.handleRejection(nodeId, bytes.readUInt32LE(start + 4));
+    if (reason === 'stopping') routing.suspect(nodeId, clock.nowMs());
+    const hasOther = routing.handleRejection(nodeId, leader);
     // The rejection of an earlier attempt says nothing about the current one.
-    if (!isCurrent) return;
+    if (batch.state !== 'sent' || requestId !== batch.delivery.requestId) return;
     if (reason === 'disk-full' || reason === 'memory-full') {
-      this.#loop.fail(batch, noSpace(batch, reason));
+      pending.fail(batch, noSpace(batch, reason));
       return;
     }
-    if (reason === 'out-of-order') this.#sender.goBack(batch);
-    this.#sender.backOff(batch, { hasOther });
-    this.#loop.retry(batch, reason);
+    if (reason === 'out-of-order') sender.goBack(batch);
+    sender.backOff(batch, { hasOther });
+    sender.retry(batch, reason);
+    passTimer.schedule();
   }
+
+  #recordRevision({ revision }: ResponseReader): void {
+    this.newestRevision = Math.max(this.newestRevision, revision);
+  }
+}
+
+/**
+ * Whether the nodes left the batch unapplied for now. The request behind `error.settle()` gets the
+ * response of the batch that it asks about (`settlement.ts`), so a deferral in it is only a result.
+ */
+function isDeferred(batch: Batch, reader: ResponseReader): boolean {
+  return reader.isDeferral && batch.codes[0] !== op.claim;
+}
+
+/**
+ * Returns where to collect the response to an attempt, or `undefined` if it is to be ignored. A
+ * batch collects one response at a time, and that to its current attempt is never displaced.
+ */
+function partsFor(batch: Batch, requestId: number, totalBytes: number): ResponseParts | undefined {
+  const collectedId = batch.responseParts?.requestId;
+  if (collectedId === requestId) return batch.responseParts;
+  if (collectedId === batch.delivery.requestId) return undefined;
+  batch.responseParts = new ResponseParts(requestId, totalBytes);
+  return batch.responseParts;
+}
+
+/** Decodes a `refusal` frame. Returns `undefined` if it is too short. */
+function readRejection(nodeId: NodeId, frame: Frame): Rejection | undefined {
+  const { bytes, start, end, correlationId: requestId } = frame;
+  if (end - start < rejectionBytes) return undefined;
+  const reason = rejectionReason(bytes.readUInt32LE(start));
+  return { nodeId, requestId, reason, leader: bytes.readUInt32LE(start + 4) };
 }

@@ -56,6 +56,7 @@ export class Sender {
     const { route } = batch.options;
     this.#sequence += 1;
     deliveryOf(batch).sequence = this.#sequence;
+    batch.state = 'queued';
     // A settlement claim, which finds out whether a failed write was applied (`settlement.ts`),
     // reuses that write's serial numbers. It need not wait behind batches that still need theirs.
     batch.outbox[batch.delivery.session ? 'repeats' : 'fresh'].push(batch);
@@ -235,23 +236,10 @@ export class Sender {
     this.#routes.add(batch.options.route);
   }
 
-  /**
-   * Makes the nodes keep the response to a failed batch, by not confirming it, so that
-   * `error.settle()` can request it.
-   */
-  keepResponse(batch: Batch): void {
-    deliveryOf(batch).isInDoubt = true;
-  }
-
-  dropResponse(batch: Batch): void {
-    deliveryOf(batch).isInDoubt = false;
-  }
-
   #queue(batch: Batch, queue: 'repeats' | 'fresh'): void {
-    const delivery = deliveryOf(batch);
     // A batch that is already queued for a retry stays where it is.
-    if (!delivery.isSent) return;
-    delivery.isSent = false;
+    if (batch.state !== 'sent') return;
+    batch.state = 'queued';
     batch.outbox[queue].push(batch);
     this.#routes.add(batch.options.route);
   }
@@ -290,7 +278,7 @@ export class Sender {
   #pumpRepeats({ repeats, fresh }: BatchOutbox, nowMs: number): boolean {
     for (let batch = repeats.peek(); batch; batch = repeats.peek()) {
       if (wantsSerials(batch)) fresh.push(batch);
-      else if (isTooLate(batch, nowMs)) deliveryOf(batch).hasGivenUp = true;
+      else if (isTooLate(batch, nowMs)) batch.state = 'given-up';
       else if (!this.transmitter.attempt(batch, nowMs)) return false;
       repeats.shift();
     }

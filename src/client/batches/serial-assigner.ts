@@ -100,6 +100,7 @@ export class SerialAssigner {
     batch.registers = route.session;
     route.session.registration = batch;
     this.#reports.push({ kind: 'registering', batch });
+    batch.state = 'queued';
     if (!this.#transmitter.attempt(batch, nowMs)) route.writes.repeats.push(batch);
   }
 }

@@ -58,14 +58,15 @@ export class Transmitter {
 
   /** Records that a node has finished with an attempt, whether or not the attempt is awaited. */
   recordResponse(node: ActorId, requestId: number): void {
+    // The mask takes the difference modulo 2^31, which gives the newest number with this id.
     const number = this.#lastNumber - ((this.#lastNumber - requestId) & requestIdMask);
-    const backlog = this.#backlogs.get(backlogKey(node, (requestId & 1) === 1));
+    const backlog = this.#backlogs.get(backlogKey(node, isReadId(requestId)));
     backlog?.recordResponse(number, this.#parts.clock.nowMs());
   }
 
   /** Stops waiting for the current attempt of a batch, which the node may still work on. */
-  abandon({ delivery: { isSent, backlog, number, sentAtMs } }: Batch): void {
-    if (isSent) backlog?.abandon(number, sentAtMs);
+  abandon({ state, delivery: { backlog, number, sentAtMs } }: Batch): void {
+    if (state === 'sent') backlog?.abandon(number, sentAtMs);
   }
 
   /**
@@ -99,7 +100,7 @@ export class Transmitter {
     this.sentBytes += batch.byteLength - delivery.sentBytes;
     delivery.sentBytes = batch.byteLength;
     delivery.doubts.sent();
-    delivery.isSent = true;
+    batch.state = 'sent';
     this.#awaited.set(requestId, batch);
     this.#counts.attempts += 1;
     return true;
@@ -218,9 +219,13 @@ export class Transmitter {
     for (;;) {
       this.#lastNumber += 1;
       const id = this.#lastNumber & requestIdMask;
-      if ((id & 1) === (isRead ? 1 : 0) && id !== 0 && !this.#awaited.has(id)) return id;
+      if (isReadId(id) === isRead && id !== 0 && !this.#awaited.has(id)) return id;
     }
   }
+}
+
+function isReadId(requestId: number): boolean {
+  return requestId % 2 === 1;
 }
 
 /** Reads and writes have separate backlogs, because a read does not wait for earlier writes. */

@@ -334,7 +334,7 @@ export const clients: readonly Mutant[] = [
     edits: [
       {
         file: 'client/batches/client-session.ts',
-        find: 'return !isSettled && !delivery.hasGivenUp;',
+        find: "return !isSettled && state !== 'given-up';",
         replace: 'return !isSettled;',
       },
     ],
