@@ -15,8 +15,9 @@
  * 3. Sleep: announce sleep, check for work once more so that no wake-up is lost, and wait for the
  *    doorbell asynchronously. If there is work, yield to the event loop and run again.
  */
-import { afterInput, type Cancel, nextTick, type Timer } from '../base/time/clock.ts';
+import { afterInput, type Cancel, nextTick } from '../base/time/clock.ts';
 import type { Behavior } from './behavior.ts';
+import { DeadlineTimer, never } from './deadline-timer.ts';
 import type { Mailbox } from './mailbox/mailbox.ts';
 import { Poller } from './poller.ts';
 import { type ActorId, ringReason, type Space } from './space.ts';
@@ -33,7 +34,20 @@ interface Registration {
   isReady: boolean;
 }
 
-const never = Number.POSITIVE_INFINITY;
+/**
+ * What the loop is doing. Each state says how an actor that becomes ready gets its turn.
+ *
+ *     asleep ──local ring──> scheduled ──callback──> running ──no work left──> asleep
+ *        └────────doorbell or deadline─────────────────^  └──work left──> scheduled
+ */
+type LoopState =
+  /** No run is coming, so a ring or a deadline has to start one. */
+  | 'asleep'
+  /** A callback of `nextTick` or `afterInput` is going to start a run. */
+  | 'scheduled'
+  /** A run is in progress, and checks for work before it ends. */
+  | 'running';
+
 /**
  * How many wake-ups from within this thread run via `nextTick` before the event loop gets to run.
  */
@@ -53,13 +67,13 @@ export class Loop {
   readonly #canBlock: boolean;
   readonly #registrations = new Map<ActorId, Registration>();
   readonly #poller = new Poller(() => this.#hasWork());
-  #isRunning = false;
-  #isScheduled = false;
+  readonly #timer: DeadlineTimer;
+  #state: LoopState = 'asleep';
   /**
-   * Whether an asynchronous wait for the doorbell is pending. A run with another cause leaves it
-   * so.
+   * The pending asynchronous wait for the doorbell. A wait cannot be withdrawn, so it outlasts runs
+   * that have another cause, and the next sleep reuses it. There is never more than one.
    */
-  #isWaiting = false;
+  #doorbellWait: Promise<unknown> | undefined;
   /**
    * Whether an actor was woken without a frame. The event loop may then hold something for it, such
    * as a control call, so the thread must stop blocking.
@@ -67,11 +81,10 @@ export class Loop {
   #mustYield = false;
   /** How many more times the current run may block. */
   #blocksLeft = 0;
+  /** The runs that were scheduled with `nextTick` since the event loop last had control. */
   #localWakes = 0;
+  /** Cancels the latest `afterInput` callback. */
   #cancelPoll: Cancel | undefined;
-  #timer: Timer | undefined;
-  /** The time at which `#timer` fires. */
-  #timerMs = never;
 
   /** Set `canBlock` only if the thread does nothing but run its actors. */
   constructor(
@@ -82,6 +95,7 @@ export class Loop {
     this.space = space;
     this.#bell = bell;
     this.#canBlock = canBlock;
+    this.#timer = new DeadlineTimer(space.clock, this.#handleDeadline);
     space.listen(bell, (id) => this.#wakeLocally(id));
   }
 
@@ -101,9 +115,8 @@ export class Loop {
     this.#registrations.delete(owner);
     if (this.#registrations.size > 0) return;
     this.#cancelPoll?.();
-    this.#isScheduled = false;
-    this.#timer?.[Symbol.dispose]();
-    this.#timerMs = never;
+    this.#leaveState('scheduled');
+    this.#timer.set(never);
     this.space.endWait(this.#bell);
   }
 
@@ -111,15 +124,20 @@ export class Loop {
   #wakeLocally(id: ActorId): void {
     const registration = this.#registrations.get(id);
     if (registration) registration.isReady = true;
-    if (this.#isScheduled || this.#isRunning) return;
-    this.#isScheduled = true;
+    if (this.#state !== 'asleep') return;
+    this.#state = 'scheduled';
     this.#localWakes += 1;
     if (this.#localWakes < localWakesMax) nextTick(this.#run);
     else this.#yield();
   }
 
+  /** Changes to `asleep`, but only from this state. A turn may call into the loop that runs it. */
+  #leaveState(state: LoopState): void {
+    if (this.#state === state) this.#state = 'asleep';
+  }
+
   #yield(): void {
-    this.#isScheduled = true;
+    this.#state = 'scheduled';
     this.#cancelPoll = afterInput(this.#poll);
   }
 
@@ -132,17 +150,17 @@ export class Loop {
   };
 
   readonly #run = (): void => {
-    this.#isScheduled = false;
+    this.#leaveState('scheduled');
     // The last actor has left, so its id and its doorbell may already belong to another thread.
     if (this.#registrations.size === 0) return;
-    this.#isRunning = true;
+    this.#state = 'running';
     this.space.announceAwake(this.#bell);
     this.#blocksLeft = this.#canBlock ? blocksMax : 0;
     this.#work();
     for (; this.#blocksLeft > 0 && this.#blockBriefly(); this.#blocksLeft -= 1) this.#work();
-    this.#isRunning = false;
+    this.#leaveState('running');
     this.#sleep();
-    this.#setTimer();
+    this.#timer.set(this.#earliestDueMs());
   };
 
   #work(): void {
@@ -230,31 +248,20 @@ export class Loop {
    * Starts an asynchronous wait. Returns false if the doorbell has rung since sleep was announced.
    */
   #wait(): boolean {
-    if (this.#isWaiting) return true;
-    const ring = this.space.waitForRing(this.#bell);
-    this.#isWaiting = ring !== undefined;
-    void ring?.then(() => {
-      this.#isWaiting = false;
-      if (!this.#isScheduled) this.#poll();
+    if (this.#doorbellWait) return true;
+    this.#doorbellWait = this.space.waitForRing(this.#bell)?.then(() => {
+      this.#doorbellWait = undefined;
+      if (this.#state !== 'scheduled') this.#poll();
     });
-    return this.#isWaiting;
+    return this.#doorbellWait !== undefined;
   }
 
-  /**
-   * Sets the timer for the earliest deadline of any actor. A timer that would fire too early is
-   * left alone and set again when it fires, which is cheaper than moving it on every run.
-   */
-  #setTimer(): void {
+  #earliestDueMs(): number {
     let dueMs = never;
-    for (const registration of this.#registrations.values())
+    for (const registration of this.#registrations.values()) {
       dueMs = Math.min(dueMs, this.#dueMs(registration));
-    if (dueMs === this.#timerMs || (dueMs > this.#timerMs && dueMs < never)) return;
-    this.#timer?.[Symbol.dispose]();
-    this.#timerMs = dueMs;
-    if (dueMs === never) return;
-    const { clock } = this.space;
-    const delayMs = Math.max(0, dueMs - clock.nowMs());
-    this.#timer = clock.setTimer(delayMs, this.#fire, { keepsAlive: false });
+    }
+    return dueMs;
   }
 
   /** Returns the actor's deadline. A paused actor has none, because it gets no turns. */
@@ -262,16 +269,15 @@ export class Loop {
     return this.#isPaused(registration) ? never : (registration.runnable.dueMs?.() ?? never);
   }
 
-  readonly #fire = (): void => {
-    this.#timerMs = never;
+  readonly #handleDeadline = (): void => {
     const nowMs = this.space.clock.nowMs();
     for (const registration of this.#registrations.values()) {
       if (this.#dueMs(registration) <= nowMs) registration.isReady = true;
     }
-    if (!this.#isScheduled) this.#run();
+    if (this.#state !== 'scheduled') this.#run();
     if (!this.space.clock.canSkip) return;
     // The event loop does not run while a test skips time, so do the scheduled work synchronously.
-    for (let runs = 0; this.#isScheduled && runs < runsAtSkipMax; runs += 1) {
+    for (let runs = 0; this.#state === 'scheduled' && runs < runsAtSkipMax; runs += 1) {
       this.#cancelPoll?.();
       this.#poll();
     }
