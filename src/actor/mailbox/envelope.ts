@@ -26,6 +26,20 @@ import type { ActorId } from '../space.ts';
 
 export const envelopeBytes = 32;
 
+/** The byte offsets of the fields. The ring buffer writes the length, at offset 0. */
+const offset = {
+  source: 4,
+  destination: 6,
+  sourceIncarnation: 8,
+  destinationIncarnation: 12,
+  kind: 16,
+  flags: 17,
+  sendTime: 18,
+  correlationId: 20,
+  checksum: 24,
+  routeGeneration: 28,
+} as const;
+
 /** Frames are padded to a multiple of this many bytes, so that bodies can hold doubles. */
 export const frameAlignment = 8;
 
@@ -64,28 +78,63 @@ export interface EnvelopeFields {
 }
 
 /**
+ * Converts a byte offset that is a multiple of 4 to an index into `FrameMemory.words`. Envelopes in
+ * a ring are accessed as words, which is faster than the methods of `Buffer`.
+ */
+export function wordAt(byteOffset: number): number {
+  return byteOffset >> 2;
+}
+
+/**
  * Writes an envelope at byte offset `at`. The length is written later, when the frame is published.
  */
 export function writeEnvelope(words: Int32Array, at: number, fields: EnvelopeFields): void {
-  const word = at >> 2;
-  words[word + 1] = fields.source | (fields.destination << 16);
-  words[word + 2] = fields.sourceIncarnation;
-  words[word + 3] = fields.destinationIncarnation;
-  words[word + 4] = fields.kind;
-  words[word + 5] = fields.correlationId;
-  words[word + 6] = 0;
-  words[word + 7] = 0;
+  // The source and the destination are the low and the high half of one word.
+  words[wordAt(at + offset.source)] = fields.source | (fields.destination << 16);
+  words[wordAt(at + offset.sourceIncarnation)] = fields.sourceIncarnation;
+  words[wordAt(at + offset.destinationIncarnation)] = fields.destinationIncarnation;
+  // The kind is the low byte of its word, so this also clears the flags and the send time.
+  words[wordAt(at + offset.kind)] = fields.kind;
+  words[wordAt(at + offset.correlationId)] = fields.correlationId;
+  words[wordAt(at + offset.checksum)] = 0;
+  words[wordAt(at + offset.routeGeneration)] = 0;
+}
+
+// Each of the following functions reads one field of the envelope at byte offset `at` in a ring.
+
+export function sourceAt(words: Int32Array, at: number): ActorId {
+  return (words[wordAt(at + offset.source)] ?? 0) & 0xffff; // The low half of the word.
+}
+
+export function destinationAt(words: Int32Array, at: number): ActorId {
+  return (words[wordAt(at + offset.source)] ?? 0) >>> 16; // The high half of the source's word.
+}
+
+export function sourceIncarnationAt(words: Int32Array, at: number): number {
+  return words[wordAt(at + offset.sourceIncarnation)] ?? 0;
+}
+
+export function destinationIncarnationAt(words: Int32Array, at: number): number {
+  return words[wordAt(at + offset.destinationIncarnation)] ?? 0;
+}
+
+export function kindAt(words: Int32Array, at: number): number {
+  return (words[wordAt(at + offset.kind)] ?? 0) & 0xff; // The low byte of the word.
+}
+
+export function correlationIdAt(words: Int32Array, at: number): number {
+  return words[wordAt(at + offset.correlationId)] ?? 0;
 }
 
 /** Reads the envelope at the start of a frame that was copied out of its ring. */
 export function readEnvelope(frame: Buffer): EnvelopeFields {
   return {
-    source: frame.readUInt16LE(4),
-    destination: frame.readUInt16LE(6),
-    sourceIncarnation: frame.readInt32LE(8),
-    destinationIncarnation: frame.readInt32LE(12),
-    kind: frame.readUInt8(16),
-    correlationId: frame.readInt32LE(20),
+    source: frame.readUInt16LE(offset.source),
+    destination: frame.readUInt16LE(offset.destination),
+    sourceIncarnation: frame.readInt32LE(offset.sourceIncarnation),
+    destinationIncarnation: frame.readInt32LE(offset.destinationIncarnation),
+    kind: frame.readUInt8(offset.kind),
+    correlationId: frame.readInt32LE(offset.correlationId),
   };
 }
 
@@ -99,12 +148,12 @@ export function sealRouted(
   byteLength: number,
   generation: number,
 ): void {
-  const word = at >> 2;
-  const sent = Math.ceil(monotonicMs() / sentUnitMs) << 16;
-  memory.words[word + 4] =
-    sent | ((memory.words[word + 4] ?? 0) & 0xff) | ((flagSettles | flagChecksum) << 8);
-  memory.words[word + 6] = checksum(memory.bytes, at, byteLength);
-  memory.words[word + 7] = generation;
+  const { bytes, words } = memory;
+  const sendTime = Math.ceil(monotonicMs() / sentUnitMs) & 0xffff; // The low 16 bits.
+  bytes[at + offset.flags] = flagSettles | flagChecksum;
+  bytes.writeUInt16LE(sendTime, at + offset.sendTime);
+  words[wordAt(at + offset.checksum)] = checksum(bytes, at, byteLength);
+  words[wordAt(at + offset.routeGeneration)] = generation;
 }
 
 /**
@@ -112,13 +161,15 @@ export function sealRouted(
  * than half a second old, the result is later than the true time, but it is never earlier.
  */
 export function sentMsOf(frame: Buffer, nowMs: number): number {
-  const ageUnits = ((Math.floor(nowMs / sentUnitMs) - frame.readUInt16LE(18)) << 16) >> 16;
+  const difference = Math.floor(nowMs / sentUnitMs) - frame.readUInt16LE(offset.sendTime);
+  // The two shifts keep the low 16 bits of the difference, as a signed number.
+  const ageUnits = (difference << 16) >> 16;
   return nowMs - Math.max(0, ageUnits) * sentUnitMs;
 }
 
 /** Marks a routed frame as a duplicate, so that its arrival does not settle the original. */
 export function markDuplicate(frame: Buffer): void {
-  frame[17] = (frame[17] ?? 0) & ~flagSettles;
+  frame[offset.flags] = (frame[offset.flags] ?? 0) & ~flagSettles;
 }
 
 /** Whether the frame's body matches its checksum. A frame without a checksum always passes. */
@@ -128,19 +179,23 @@ export function isIntact(
   at: number,
   byteLength: number,
 ): boolean {
-  const flags = bytes[at + 17] ?? 0;
-  return (flags & flagChecksum) === 0 || words[(at >> 2) + 6] === checksum(bytes, at, byteLength);
+  const flags = bytes[at + offset.flags] ?? 0;
+  return (
+    (flags & flagChecksum) === 0 ||
+    words[wordAt(at + offset.checksum)] === checksum(bytes, at, byteLength)
+  );
 }
 
 export function settlesRoute(bytes: Buffer, at = 0): boolean {
-  return ((bytes[at + 17] ?? 0) & flagSettles) !== 0;
+  return ((bytes[at + offset.flags] ?? 0) & flagSettles) !== 0;
 }
 
 /** Returns the route generation in which a routed frame was sent. See `LinkMemory`. */
 export function routeGeneration(frame: Buffer, at = 0): number {
-  return frame.readInt32LE(at + 28);
+  return frame.readInt32LE(at + offset.routeGeneration);
 }
 
+/** Returns the CRC-32 of the body as a signed number, which is how `words` holds it. */
 function checksum(bytes: Buffer, at: number, byteLength: number): number {
   return crc32(bytes.subarray(at + envelopeBytes, at + byteLength)) | 0;
 }

@@ -13,7 +13,18 @@
  */
 
 import type { ActorId, Space } from '../space.ts';
-import { envelopeBytes, isIntact, messageKinds, readEnvelope } from './envelope.ts';
+import {
+  correlationIdAt,
+  destinationAt,
+  destinationIncarnationAt,
+  envelopeBytes,
+  isIntact,
+  kindAt,
+  messageKinds,
+  readEnvelope,
+  sourceAt,
+  sourceIncarnationAt,
+} from './envelope.ts';
 import type { Lane, LinkBuffers } from './link.ts';
 import { LinkReader } from './link-reader.ts';
 import { RingReader } from './ring.ts';
@@ -191,11 +202,11 @@ export class Mailbox {
     if (link === undefined) return;
     const reader = new RingReader(link.memory, link.memory.bulk);
     for (let at = reader.take(); at >= 0; at = reader.take()) {
-      const { bytes, words } = reader.memory;
+      const { bytes } = reader.memory;
       const { destinationIncarnation, ...fields } = readEnvelope(bytes.subarray(at));
       const isOurs = fields.destination === this.owner && fields.source === source;
       if (!isOurs || destinationIncarnation !== this.#incarnation) continue;
-      if (!isResponse(words, at >> 2)) continue;
+      if (!isResponse(fields.kind)) continue;
       const end = at + reader.byteLengthAt(at);
       handler({ ...fields, lane: 'bulk', bytes, start: at + envelopeBytes, end });
     }
@@ -267,7 +278,7 @@ export class Mailbox {
     const reader = lane === 'bulk' ? link.bulk : link.control;
     // Take only about half of the ring before it is released, so that a sender that keeps writing
     // during the drain still finds space.
-    let bytesLeft = Math.min(bytesMax, reader.capacity >> 1);
+    let bytesLeft = Math.min(bytesMax, reader.capacity / 2);
     this.#recordTaken(link);
     for (let taken = 0; taken < framesMax && bytesLeft > 0; taken += 1) {
       if (lane === 'bulk' && (link.isHeld || this.suspensions > 0)) return;
@@ -286,7 +297,7 @@ export class Mailbox {
 
   /** Whether the frame was routed: the supervisor or its router forwarded it for another actor. */
   #isDetoured(link: LinkReader, reader: RingReader, at: number): boolean {
-    return ((reader.memory.words[(at >> 2) + 1] ?? 0) & 0xffff) !== link.source;
+    return sourceAt(reader.memory.words, at) !== link.source;
   }
 
   /**
@@ -295,7 +306,7 @@ export class Mailbox {
    * again only after all its routed frames have been delivered or dropped.
    */
   #drainDirect(routed: RingReader, lane: Lane, at: number, handler: (frame: Frame) => void): void {
-    const link = this.#linkOf((routed.memory.words[(at >> 2) + 1] ?? 0) & 0xffff);
+    const link = this.#linkOf(sourceAt(routed.memory.words, at));
     if (link === undefined) return;
     const reader = link[lane];
     this.#recordTaken(link);
@@ -308,12 +319,11 @@ export class Mailbox {
   #open(link: LinkReader, reader: RingReader, lane: Lane, at: number): boolean {
     const { bytes, words } = reader.memory;
     const byteLength = reader.byteLengthAt(at);
-    const word = at >> 2;
     const frame = this.#frame;
-    const ends = words[word + 1] ?? 0;
-    frame.source = ends & 0xffff;
-    frame.sourceIncarnation = words[word + 2] ?? 0;
-    frame.destination = ends >>> 16;
+    frame.source = sourceAt(words, at);
+    frame.sourceIncarnation = sourceIncarnationAt(words, at);
+    frame.destination = destinationAt(words, at);
+    frame.kind = kindAt(words, at);
     if (frame.destination === this.owner) {
       // A routed frame has reached its destination, so settle it even if it is then dropped.
       if (frame.source !== link.source) {
@@ -323,14 +333,13 @@ export class Mailbox {
           return false;
         }
       }
-      if (this.#isStale(words, word, frame.source)) {
+      if (this.#isStale(frame, destinationIncarnationAt(words, at))) {
         this.#counters.stale += 1;
         return false;
       }
     }
-    frame.kind = (words[word + 4] ?? 0) & 0xff;
     frame.lane = lane;
-    frame.correlationId = words[word + 5] ?? 0;
+    frame.correlationId = correlationIdAt(words, at);
     frame.bytes = bytes;
     frame.start = at + envelopeBytes;
     frame.end = at + byteLength;
@@ -339,18 +348,14 @@ export class Mailbox {
     return true;
   }
 
-  /**
-   * Whether either incarnation in the envelope has died: the sender's (word 2) or the receiver's
-   * (word 3). `envelope.ts` has the layout.
-   */
-  #isStale(words: Int32Array, word: number, source: ActorId): boolean {
-    if (words[word + 3] !== this.#incarnation) return true;
-    return words[word + 2] !== this.#space.incarnation(source) && !isResponse(words, word);
+  /** Whether the incarnation that sent the frame, or the one that it is meant for, has died. */
+  #isStale({ source, sourceIncarnation, kind }: Frame, destinationIncarnation: number): boolean {
+    if (destinationIncarnation !== this.#incarnation) return true;
+    return sourceIncarnation !== this.#space.incarnation(source) && !isResponse(kind);
   }
 }
 
-/** Whether the frame that starts at `word` is a response to `ask`. */
-function isResponse(words: Int32Array, word: number): boolean {
-  const kind = (words[word + 4] ?? 0) & 0xff;
+/** Whether a frame of this kind is a response to `ask`. */
+function isResponse(kind: number): boolean {
   return kind === messageKinds.response || kind === messageKinds.failure;
 }

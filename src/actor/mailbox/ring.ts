@@ -15,7 +15,7 @@
  * after it has finished with the bytes concerned. A thread that is killed at any instruction
  * therefore never leaves a partial frame visible.
  */
-import { type FrameMemory, frameAlignment } from './envelope.ts';
+import { type FrameMemory, frameAlignment, wordAt } from './envelope.ts';
 
 /**
  * The location of a ring within its shared memory. `headWord` and `tailWord` are indexes of 32-bit
@@ -44,7 +44,9 @@ export const warmBytes: number = 2 ** 17;
 export class RingWriter {
   readonly memory: FrameMemory;
   readonly #layout: RingLayout;
+  /** Ahead of the shared head only by a wrap that `reserve` has made and `publish` has not. */
   #head: number;
+  /** The shared tail when it was last read. It may be outdated, which underestimates the space. */
   #tail: number;
 
   constructor(memory: FrameMemory, layout: RingLayout) {
@@ -56,21 +58,21 @@ export class RingWriter {
 
   /** The largest frame size that always fits into an empty ring, wherever the head is. */
   get frameBytesMax(): number {
-    return this.#layout.capacity >> 1;
+    return this.#layout.capacity / 2;
   }
 
   /** Reserves space for a frame of up to `byteLength` bytes. Returns its offset, or -1 if full. */
   reserve(byteLength: number): number {
     const { capacity, dataStart } = this.#layout;
     const need = align(byteLength);
-    let position = this.#head & (capacity - 1);
+    let position = positionOf(this.#head, capacity);
     const isCold = position >= warmBytes && need <= position;
     const restarts = position + need > capacity || (isCold && this.#isDrained);
     const skipped = restarts ? capacity - position : 0;
     if (!this.#hasSpace(skipped + need)) return -1;
     if (skipped > 0) {
-      this.memory.words[(dataStart + position) >> 2] = wrapMarker;
-      this.#head = (this.#head + skipped) | 0;
+      this.memory.words[wordAt(dataStart + position)] = wrapMarker;
+      this.#head = advance(this.#head, skipped);
       position = 0;
     }
     const at = dataStart + position;
@@ -82,8 +84,8 @@ export class RingWriter {
 
   /** Makes the frame at the reserved offset visible to the consumer. */
   publish(at: number, byteLength: number): void {
-    this.memory.words[at >> 2] = byteLength;
-    this.#head = (this.#head + align(byteLength)) | 0;
+    this.memory.words[wordAt(at)] = byteLength;
+    this.#head = advance(this.#head, align(byteLength));
     Atomics.store(this.memory.words, this.#layout.headWord, this.#head);
   }
 
@@ -94,9 +96,9 @@ export class RingWriter {
 
   #hasSpace(need: number): boolean {
     const { capacity, tailWord } = this.#layout;
-    if (need <= capacity - ((this.#head - this.#tail) | 0)) return true;
+    if (need <= capacity - bytesBetween(this.#tail, this.#head)) return true;
     this.#tail = Atomics.load(this.memory.words, tailWord);
-    return need <= capacity - ((this.#head - this.#tail) | 0);
+    return need <= capacity - bytesBetween(this.#tail, this.#head);
   }
 }
 
@@ -104,7 +106,9 @@ export class RingWriter {
 export class RingReader {
   readonly memory: FrameMemory;
   readonly #layout: RingLayout;
+  /** The shared head when it was last read. All frames from `#tail` up to it are complete. */
   #head: number;
+  /** The start of the next frame to take, or of the wrap marker before it. */
   #tail: number;
   /**
    * The tail that the producer can see. `#tail` is ahead of it by the frames taken but not
@@ -134,8 +138,8 @@ export class RingReader {
     // The memory grows on demand, and the producer grows it before publishing a frame there. This
     // is on the path of every frame, so refresh the views only if a frame may lie beyond them.
     const { capacity, dataStart } = this.#layout;
-    const end = this.#head & (capacity - 1);
-    const hasWrapped = end <= (this.#tail & (capacity - 1));
+    const end = positionOf(this.#head, capacity);
+    const hasWrapped = end <= positionOf(this.#tail, capacity);
     if (hasWrapped || dataStart + end > this.memory.bytes.length) this.memory.reach();
     return false;
   }
@@ -146,19 +150,19 @@ export class RingReader {
   take(): number {
     if (this.isEmpty) return -1;
     const { capacity, dataStart } = this.#layout;
-    let position = this.#tail & (capacity - 1);
-    if (this.memory.words[(dataStart + position) >> 2] === wrapMarker) {
-      this.#tail = (this.#tail + capacity - position) | 0;
+    let position = positionOf(this.#tail, capacity);
+    if (this.memory.words[wordAt(dataStart + position)] === wrapMarker) {
+      this.#tail = advance(this.#tail, capacity - position);
       position = 0;
       if (this.isEmpty) return -1;
     }
     const at = dataStart + position;
-    this.#tail = (this.#tail + align(this.byteLengthAt(at))) | 0;
+    this.#tail = advance(this.#tail, align(this.byteLengthAt(at)));
     return at;
   }
 
   byteLengthAt(at: number): number {
-    return this.memory.words[at >> 2] ?? 0;
+    return this.memory.words[wordAt(at)] ?? 0;
   }
 
   /** Returns the space of all taken frames to the producer. Returns false if there were none. */
@@ -170,6 +174,22 @@ export class RingReader {
   }
 }
 
+/** Adds to a head or tail. `| 0` makes the sum wrap around like the 32-bit word that stores it. */
+function advance(counter: number, byteLength: number): number {
+  return (counter + byteLength) | 0;
+}
+
+/** Subtracts modulo 2^32, so that the result is right even if only `head` has wrapped around. */
+function bytesBetween(tail: number, head: number): number {
+  return (head - tail) | 0;
+}
+
+/** Returns where a head or tail points: its remainder modulo `capacity`, a power of two. */
+function positionOf(counter: number, capacity: number): number {
+  return counter & (capacity - 1);
+}
+
+/** Rounds up to a multiple of `frameAlignment`, a power of two, by clearing the lower bits. */
 function align(byteLength: number): number {
   return (byteLength + frameAlignment - 1) & ~(frameAlignment - 1);
 }
