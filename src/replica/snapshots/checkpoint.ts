@@ -6,6 +6,9 @@
  * The replica calls `step` from its loop. Each call starts a snapshot if one is due and writes a
  * limited piece of it, so that the node keeps serving requests. The decisions are made elsewhere:
  *
+ *     checkpoint-history.ts
+ *             │ facts
+ *             v
  *     checkpoint-policy.ts ──when──> snapshot-writer.ts <──how fast── pace.ts
  *                                            └──saved──> log-space.ts trims the log
  */
@@ -15,6 +18,7 @@ import type { PartialSnapshot } from '../../state-machine/snapshot/partial-snaps
 import type { SnapshotName } from '../../storage/storage.ts';
 import { machineIsAbsent } from '../node/absent-machine.ts';
 import type { ReplicaParts } from '../replica-options.ts';
+import { CheckpointHistory } from './checkpoint-history.ts';
 import {
   type CheckpointInputs,
   changesBytes,
@@ -52,35 +56,25 @@ export class Checkpoint {
   isShortOfDisk = false;
   /** Whether `stepBeforeClose` must save a snapshot however short the log is. */
   isSealed = false;
-  /** Whether `step` may have something to do. */
+  /** While this is false, the replica need not call `step`. Every tick sets it. */
   hasWork = true;
   /** The number of snapshots started. A small one starts and finishes within one loop iteration. */
   startedCount = 0;
   readonly #parts: CheckpointParts;
   readonly #partials: PartialCheckpoints;
-  /** The entries, commands and bytes that were applied since the last snapshot. */
-  readonly #unsaved = { entries: 0, commands: 0, bytes: 0 };
-  #nextCheckBytes = 0;
+  readonly #history = new CheckpointHistory();
+  /** The snapshot in progress. */
   #writer: SnapshotWriter | undefined;
-  /**
-   * The writer is keeping up with the writes as long as `Pace.earnedBytes` does not exceed this.
-   */
+  /** `#writer` is keeping up with the writes as long as `Pace.earnedBytes` does not exceed this. */
   #doneBytes = 0;
   /** The exports that have not started yet. */
   #queuedExports: ExportStream[] = [];
-  /** When the last checkpoint attempt finished. `#hasFailed` is true if it ran out of space. */
-  #endedAtTick = Number.NEGATIVE_INFINITY;
-  #hasFailed = false;
-  /** The value of `#unsaved.entries` when the last attempt began. */
-  #triedEntries = 0;
-  #mustMeasure = false;
-  #peakBytes = 0;
+  /** `hasWork` is set as soon as this many bytes are unsaved. */
+  #nextCheckBytes = 0;
+  /** Whether committed entries were unapplied when `step` last considered starting a snapshot. */
   #isCatchingUp = false;
-  #appliedAtTick = 0;
-  /** The last entry with a command for a custom state machine, and when it was applied. */
-  #lastCommand = { index: 0, tick: 0 };
-  /** When the last checkpoint of idle custom state machines began. */
-  #idleSaveAtTick = Number.NEGATIVE_INFINITY;
+  /** What `requestMeasurement` has found since the last checkpoint began. */
+  #measurement = { isDue: false, peakBytes: 0 };
 
   constructor(parts: CheckpointParts) {
     this.#parts = parts;
@@ -114,7 +108,7 @@ export class Checkpoint {
 
   /** The ticks since an entry was last applied. */
   get idleTicks(): number {
-    return this.#parts.raft.ticks - this.#appliedAtTick;
+    return this.#parts.raft.ticks - this.#history.appliedAtTick;
   }
 
   /** Whether further checkpoints would make the log's files much smaller. */
@@ -146,7 +140,7 @@ export class Checkpoint {
   /** Whether a checkpoint is freeing disk space, or is about to. */
   get isFreeingSpace(): boolean {
     if (this.#parts.storage.disk?.isFreeing || this.#writer?.isCheckpoint) return true;
-    return !this.#hasFailed && this.#isWanted(wouldFreeSpace);
+    return this.#history.failure === undefined && this.#isWanted(wouldFreeSpace);
   }
 
   /**
@@ -156,22 +150,20 @@ export class Checkpoint {
    */
   requestMeasurement(storeBytesMax: number): boolean {
     const { machine } = this.#parts;
-    this.#peakBytes = Math.max(this.#peakBytes, this.snapshotBytes);
+    const measurement = this.#measurement;
     const bytesLeft = storeBytesMax - machine.byteLength;
-    this.#mustMeasure = machine.unmeasuredBytes > Math.max(0, bytesLeft / 2);
-    this.hasWork ||= this.#mustMeasure;
-    return this.#mustMeasure;
+    measurement.peakBytes = Math.max(measurement.peakBytes, this.snapshotBytes);
+    measurement.isDue = machine.unmeasuredBytes > Math.max(0, bytesLeft / 2);
+    this.hasWork ||= measurement.isDue;
+    return measurement.isDue;
   }
 
   /** Records that an entry was applied. */
   recordApplied(byteLength: number, commands: number): void {
-    this.#appliedAtTick = this.#parts.raft.ticks;
-    const index = this.#parts.receipts?.lastCommandIndex ?? 0;
-    if (index > this.#lastCommand.index) this.#lastCommand = { index, tick: this.#appliedAtTick };
-    this.#unsaved.commands += commands;
-    this.#unsaved.entries += 1;
-    this.#unsaved.bytes += byteLength;
-    if (this.#unsaved.bytes >= this.#nextCheckBytes) this.hasWork = true;
+    const { raft, receipts } = this.#parts;
+    this.#history.recordApplied(byteLength, commands, raft.ticks);
+    if (receipts) this.#history.recordLastCommand(receipts.lastCommandIndex, raft.ticks);
+    if (this.#history.unsaved.bytes >= this.#nextCheckBytes) this.hasWork = true;
   }
 
   /**
@@ -192,7 +184,8 @@ export class Checkpoint {
     this.#writer = undefined;
     this.#partials.replace(undefined);
     this.#partials.recordStart();
-    this.#recordSaved({ ...this.#unsaved });
+    this.#history.recordInstalled();
+    this.#nextCheckBytes = 0;
   }
 
   /** Queues an export. It starts once `minIndex` is applied. */
@@ -215,19 +208,13 @@ export class Checkpoint {
    * background work (`Pace`) allows. Returns true if more work is ready immediately.
    */
   step(lastApplied: number): boolean {
-    const { raft, storage, pace, space, limits, receipts } = this.#parts;
+    const { raft, storage, pace, receipts } = this.#parts;
     // A snapshot of a replay that is about to fail its check would make the wrong state permanent.
     if (receipts?.isChecking) return false;
     // Keep the snapshot that is being sent to a follower, even if newer ones are taken. If each new
     // one restarted the transfer, the follower of a node with a short log might never catch up.
     storage.snapshots.keep(raft.transfer);
-    if (this.#writer === undefined) {
-      this.#isCatchingUp = lastApplied < raft.commitIndex;
-      pace.resize(this.snapshotBytes + changesBytes, space.capacity);
-      this.#nextCheckBytes = this.#unsaved.bytes + policyCheckFraction * limits.checkpointBytes;
-      if (this.#isWanted(isCheckpointDue)) this.#begin(lastApplied, 'checkpoint');
-      else if (this.#isExportDue(lastApplied)) this.#begin(lastApplied, 'export');
-    }
+    if (this.#writer === undefined) this.#beginIfDue(lastApplied);
     const writer = this.#writer;
     this.hasWork = writer !== undefined || this.#queuedExports.length > 0;
     if (writer === undefined || writer.isWaitingForReader) return false;
@@ -268,7 +255,7 @@ export class Checkpoint {
   }
 
   get #ticksSinceCheckpoint(): number {
-    return this.#parts.raft.ticks - this.#endedAtTick;
+    return this.#parts.raft.ticks - this.#history.endedAtTick;
   }
 
   get #isWorthSavingAtClose(): boolean {
@@ -286,9 +273,8 @@ export class Checkpoint {
   get #policyInputs(): CheckpointInputs {
     const { raft, storage, space, limits } = this.#parts;
     const { disk } = storage;
-    const isChanged = this.#unsaved.entries > this.#triedEntries;
     return {
-      unsaved: this.#unsaved,
+      unsaved: this.#history.unsaved,
       capacity: space.capacity,
       isCrowded: space.isCrowded,
       checkpointBytes: limits.checkpointBytes,
@@ -296,29 +282,32 @@ export class Checkpoint {
       followsLoad: limits.boundsReplay === true,
       lastBytes: storage.usage.snapshotBytes,
       nextBytes: this.snapshotBytes,
-      peakBytes: this.#peakBytes,
+      peakBytes: this.#measurement.peakBytes,
       ticksSinceCheckpoint: this.#ticksSinceCheckpoint,
       idleTicks: this.idleTicks,
-      machines: this.#unsavedMachines,
+      machines: this.#history.unsavedMachines(storage.log.snapshotIndex, raft.ticks),
       hasTrailingEntries: storage.log.firstIndex <= storage.log.snapshotIndex,
-      failure: this.#hasFailed ? { isChanged } : undefined,
+      failure: this.#history.failure,
       hasTransfer: raft.transfer !== undefined,
-      mustMeasure: this.#mustMeasure,
+      mustMeasure: this.#measurement.isDue,
       isPartialDue: this.#partials.isDue,
       isShortOfDisk: this.isShortOfDisk,
       disk,
     };
   }
 
-  get #unsavedMachines(): CheckpointInputs['machines'] {
-    const { raft, storage } = this.#parts;
-    if (this.#lastCommand.index <= storage.log.snapshotIndex) return undefined;
-    const idleTicks = raft.ticks - this.#lastCommand.tick;
-    return { idleTicks, ticksSinceIdleSave: raft.ticks - this.#idleSaveAtTick };
-  }
-
   #isExportDue(lastApplied: number): boolean {
     return this.#queuedExports.some(({ options }) => options.minIndex <= lastApplied);
+  }
+
+  #beginIfDue(lastApplied: number): void {
+    const { raft, pace, space, limits } = this.#parts;
+    this.#isCatchingUp = lastApplied < raft.commitIndex;
+    pace.resize(this.snapshotBytes + changesBytes, space.capacity);
+    this.#nextCheckBytes =
+      this.#history.unsaved.bytes + policyCheckFraction * limits.checkpointBytes;
+    if (this.#isWanted(isCheckpointDue)) this.#begin(lastApplied, 'checkpoint');
+    else if (this.#isExportDue(lastApplied)) this.#begin(lastApplied, 'export');
   }
 
   #begin(index: number, purpose: 'checkpoint' | 'export'): void {
@@ -345,33 +334,25 @@ export class Checkpoint {
   /** Records the start of a checkpoint, and returns the callbacks that complete it. */
   #attempt(name: SnapshotName, partial?: PartialSnapshot): Omit<CheckpointTarget, 'sink'> {
     const { raft } = this.#parts;
-    const covered = { ...this.#unsaved };
-    if (ticksUntilMachineSave(this.#policyInputs) === 0) this.#idleSaveAtTick = raft.ticks;
-    this.#triedEntries = covered.entries;
-    this.#mustMeasure = false;
-    this.#peakBytes = 0;
+    const history = this.#history;
+    if (ticksUntilMachineSave(this.#policyInputs) === 0) history.recordIdleSave(raft.ticks);
+    const covered = history.beginAttempt();
+    this.#measurement = { isDue: false, peakBytes: 0 };
     this.#partials.recordStart();
     return {
       admits: (byteLength) => partial === undefined || this.#partials.admit(partial, byteLength),
       onEnd: (result) => {
-        if (result !== 'ok') partial?.release();
-        if (result === 'overtaken') return;
-        this.#endedAtTick = raft.ticks;
-        this.#hasFailed = result === 'full';
-        if (this.#hasFailed) return;
+        if (result !== 'ok') {
+          partial?.release();
+          if (result === 'full') history.recordFull(raft.ticks);
+          return;
+        }
+        history.recordSaved(covered, raft.ticks);
         this.#partials.replace(partial);
-        this.#recordSaved(covered);
+        this.#nextCheckBytes = 0;
         raft.snapshotTaken(name.index, name.term);
       },
     };
-  }
-
-  #recordSaved(covered: CheckpointInputs['unsaved']): void {
-    this.#unsaved.entries -= covered.entries;
-    this.#unsaved.commands -= covered.commands;
-    this.#unsaved.bytes -= covered.bytes;
-    this.#triedEntries = 0;
-    this.#nextCheckBytes = 0;
   }
 
   #write(writer: SnapshotWriter, byteLength: number): void {
