@@ -82,6 +82,10 @@ const rowHeadBytes = 24;
 export const reportHeadBytes = 40;
 const isMissed = -1;
 
+/** The bits of the `flags` fields. */
+const requestFlag = { isServing: 1, wantsReport: 2 } as const;
+const reportFlag = { isMilestone: 1, isReset: 2, isAtEnd: 4 } as const;
+
 export function rowBytes({ start, end = '' }: Pick<WatchRow, 'start' | 'end'>): number {
   return rowHeadBytes + start.length + end.length;
 }
@@ -90,7 +94,9 @@ export function encodeRequest(request: WatchRequest): Buffer {
   const { isServing, wantsReport, covered, closed, opened } = request;
   const headBytes = requestHeadBytes + 8 * closed.length;
   const bytes = Buffer.alloc(opened.reduce((sum, row) => sum + rowBytes(row), headBytes));
-  bytes.writeUInt32LE(Number(isServing) + 2 * Number(wantsReport), 0);
+  const flags =
+    (isServing ? requestFlag.isServing : 0) | (wantsReport ? requestFlag.wantsReport : 0);
+  bytes.writeUInt32LE(flags, 0);
   bytes.writeUInt32LE(closed.length, 4);
   bytes.writeUInt32LE(opened.length, 8);
   let at = bytes.writeDoubleLE(covered, 16);
@@ -131,7 +137,13 @@ export function decodeRequest(bytes: Buffer): WatchRequest | undefined {
   }
   const flags = bytes.readUInt32LE(0);
   const covered = bytes.readDoubleLE(16);
-  return { isServing: (flags & 1) !== 0, wantsReport: (flags & 2) !== 0, covered, closed, opened };
+  return {
+    isServing: (flags & requestFlag.isServing) !== 0,
+    wantsReport: (flags & requestFlag.wantsReport) !== 0,
+    covered,
+    closed,
+    opened,
+  };
 }
 
 /**
@@ -155,7 +167,10 @@ function addNumber(report: PieceBuffer, number: number): void {
 }
 
 export function writeReportHead({ view }: PieceBuffer, head: ReportHead): void {
-  const flags = Number(head.isMilestone) + 2 * Number(head.isReset) + 4 * Number(head.isAtEnd);
+  const flags =
+    (head.isMilestone ? reportFlag.isMilestone : 0) |
+    (head.isReset ? reportFlag.isReset : 0) |
+    (head.isAtEnd ? reportFlag.isAtEnd : 0);
   view.setUint32(0, flags, true);
   view.setFloat64(8, head.lastId, true);
   view.setFloat64(16, head.covered, true);
@@ -166,9 +181,9 @@ export function writeReportHead({ view }: PieceBuffer, head: ReportHead): void {
 export function readReportHead(bytes: Buffer): ReportHead {
   const flags = bytes.readUInt32LE(0);
   return {
-    isMilestone: (flags & 1) !== 0,
-    isReset: (flags & 2) !== 0,
-    isAtEnd: (flags & 4) !== 0,
+    isMilestone: (flags & reportFlag.isMilestone) !== 0,
+    isReset: (flags & reportFlag.isReset) !== 0,
+    isAtEnd: (flags & reportFlag.isAtEnd) !== 0,
     lastId: bytes.readDoubleLE(8),
     covered: bytes.readDoubleLE(16),
     oldest: bytes.readDoubleLE(24),

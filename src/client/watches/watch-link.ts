@@ -6,7 +6,8 @@
  *
  * A link belongs to one incarnation (run) of its node, and is replaced if the node restarts. A
  * `WatchTable` (`watch-table.ts`) keeps links to all nodes, and chooses one of them to _serve_ the
- * watches. The others are on standby.
+ * watches. The others are on standby. The table calls `open`, `close` and the other methods that
+ * record an update, and then `flush`, which sends the updates in as few requests as possible.
  */
 
 import type { Frame } from '../../actor/mailbox/mailbox.ts';
@@ -58,16 +59,21 @@ export const probeMs = 250;
  */
 export const idleProbeMs = 5_000;
 
+/** The node's part in the watches. A link goes through these roles in order, and never back. */
+type Role =
+  /** The node only knows which watches exist. */
+  | { readonly kind: 'standby' }
+  /** The table has chosen the node, but the request that tells it so has not been sent. */
+  | { readonly kind: 'chosen' }
+  /** The node was asked to send changes. It knew the watches up to `lastStandbyId` by then. */
+  | { readonly kind: 'serving'; readonly lastStandbyId: number };
+
+/** The space that `requestBytesMax` allows for the id of each closed watch. */
+const closedWatchBytes = 32;
+
 export class WatchLink {
   readonly id: number;
   readonly nodeId: NodeId;
-  /** Whether this node sends the changes. Standby nodes only know which watches exist. */
-  isServing = false;
-  /**
-   * The id of the last watch that was sent to the node before it started serving. Infinite until
-   * then.
-   */
-  lastStandbyId: number = Number.POSITIVE_INFINITY;
   /**
    * When the client started waiting for a response from the node, or `undefined` if it is not
    * waiting.
@@ -78,11 +84,17 @@ export class WatchLink {
   readonly #actor: number;
   readonly #incarnation: number;
   readonly #channel: OrderedChannel;
-  /** This and the next three fields hold the updates that have not been sent to the node yet. */
+  #role: Role = { kind: 'standby' };
+  /** The watches that the node has not been told about, in the order of their ids. */
   readonly #opened = new Set<ClientWatch>();
+  /** The ids of watches that the node knows, and that have been closed since the last request. */
   #closed: number[] = [];
-  #isFloorDue = false;
-  #wantsReport = false;
+  /**
+   * Why a request is due even if no watch was opened or closed. Every request carries the floor, so
+   * one that asks for a report updates the floor too.
+   */
+  #due: 'nothing' | 'floor' | 'report' = 'nothing';
+  /** The id of the last watch that the node was told about. */
   #lastId = 0;
   /** Whether the last frame went through the fault-injecting network, which may drop frames. */
   #isDetoured = false;
@@ -110,6 +122,11 @@ export class WatchLink {
     return routing.isAlive(this.nodeId) && routing.incarnation(this.nodeId) === this.#incarnation;
   }
 
+  /** Whether the table has chosen this node to send the changes. */
+  get isServing(): boolean {
+    return this.#role.kind !== 'standby';
+  }
+
   get isUnresponsive(): boolean {
     if (this.requestedAtMs === undefined) return false;
     return this.#parts.clock.nowMs() - this.requestedAtMs >= 2 * probeMs;
@@ -126,6 +143,19 @@ export class WatchLink {
     return isAwaited || (this.#isDetoured && this.#expectsReports);
   }
 
+  /** Makes the node send the changes, starting with the next `flush`. */
+  startServing(): void {
+    if (this.#role.kind === 'standby') this.#role = { kind: 'chosen' };
+  }
+
+  /**
+   * Whether a report on the watches up to `lastId` includes all those that the node took over when
+   * it started serving.
+   */
+  coversStandbyWatches(lastId: number): boolean {
+    return this.#role.kind === 'serving' && lastId >= this.#role.lastStandbyId;
+  }
+
   open(watch: ClientWatch): void {
     this.#opened.add(watch);
   }
@@ -139,11 +169,11 @@ export class WatchLink {
    * changes.
    */
   scheduleFloorUpdate(): void {
-    this.#isFloorDue = true;
+    if (this.#due === 'nothing') this.#due = 'floor';
   }
 
   requestReport(): void {
-    if (this.requestedAtMs === undefined) this.#wantsReport = true;
+    if (this.requestedAtMs === undefined) this.#due = 'report';
   }
 
   /** Handles a frame from the node, and returns the report that it completes, if any. */
@@ -176,18 +206,32 @@ export class WatchLink {
 
   get #hasRequest(): boolean {
     if (this.#channel.unconfirmedBytes >= 2 * this.#parts.requestBytesMax) return false;
-    const mustBegin = this.isServing && this.lastStandbyId === Number.POSITIVE_INFINITY;
-    const edits = this.#opened.size + this.#closed.length;
-    return edits > 0 || mustBegin || this.#isFloorDue || this.#wantsReport;
+    const hasEdits = this.#opened.size > 0 || this.#closed.length > 0;
+    return hasEdits || this.#role.kind === 'chosen' || this.#due !== 'nothing';
   }
 
   /** Queues one request with as many of the pending updates as fit into `requestBytesMax`. */
   #post(): void {
+    const { closed, opened } = this.#takeEdits();
+    // Start serving only once the node knows all watches, or it would rescan its history for each
+    // further request.
+    const isServing = this.isServing && this.#opened.size === 0;
+    if (isServing && this.#role.kind === 'chosen') {
+      this.#role = { kind: 'serving', lastStandbyId: this.#lastId };
+    }
+    const request = { isServing, wantsReport: this.#due === 'report', covered: this.#owner.floor };
+    this.#channel.post(encodeRequest({ ...request, closed, opened }), { wantsResponse: true });
+    this.#due = 'nothing';
+    this.#recordRequest();
+  }
+
+  /** Removes and returns as many closed and opened watches as fit into one request. */
+  #takeEdits(): { closed: number[]; opened: WatchRow[] } {
     const { requestBytesMax } = this.#parts;
-    const closed = this.#closed.splice(-requestBytesMax / 32);
+    const closed = this.#closed.splice(-requestBytesMax / closedWatchBytes);
     if (this.#closed.length === 0) this.#closed = [];
     const opened: WatchRow[] = [];
-    let byteLength = 32 * closed.length;
+    let byteLength = closedWatchBytes * closed.length;
     for (const watch of this.#opened) {
       if (byteLength >= requestBytesMax) break;
       this.#opened.delete(watch);
@@ -196,15 +240,7 @@ export class WatchLink {
       byteLength += rowBytes(watch);
       this.#lastId = id;
     }
-    // Start serving only once the node knows all watches, or it would rescan its history for each
-    // further request.
-    const isServing = this.isServing && this.#opened.size === 0;
-    if (isServing) this.lastStandbyId = Math.min(this.lastStandbyId, this.#lastId);
-    const request = { isServing, wantsReport: this.#wantsReport, covered: this.#owner.floor };
-    this.#channel.post(encodeRequest({ ...request, closed, opened }), { wantsResponse: true });
-    this.#isFloorDue = false;
-    this.#wantsReport = false;
-    this.#recordRequest();
+    return { closed, opened };
   }
 
   #recordRequest(): void {

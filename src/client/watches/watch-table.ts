@@ -226,7 +226,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
       if (!watch.backlog.hasIncompleteRevision) this.#unfinished.delete(watch);
       watch.serve();
     }
-    if (head.lastId >= link.lastStandbyId) this.#cover(head);
+    if (link.coversStandbyWatches(head.lastId)) this.#cover(head);
     if (head.isMilestone) this.#releaseHistory();
     this.#parts.onReport(head, change !== undefined);
   }
@@ -284,7 +284,7 @@ export class WatchTable implements WatchOwner, LinkOwner {
       this.#open(old.nodeId).requestedAtMs = old.requestedAtMs;
     }
     this.#serving = link;
-    link.isServing = true;
+    link.startServing();
     link.flush();
   }
 

@@ -7,7 +7,7 @@ import { onAbort } from '../../base/time/on-abort.ts';
 import type { EtcdMember } from '../connection/member.ts';
 import { etcdErrorIn } from '../failure.ts';
 import type { Outgoing, Received } from '../protobuf/messages.ts';
-import { noStalls, type Stalls } from './watch-stream.ts';
+import type { Stalls } from './watch-stream.ts';
 
 export interface WatchAttempts {
   stalls: Stalls;
@@ -54,10 +54,7 @@ export async function* responsesOf(
     if (attempts.wasDenied) throw failure;
     attempts.wasDenied = true;
   } finally {
-    if (stream.hasPingResponse) attempts.stalls = noStalls;
-    const { all, pings } = attempts.stalls;
-    if (stream.hasStalled)
-      attempts.stalls = { all: all + 1, pings: pings + (stream.isCreated ? 1 : 0) };
-    attempts.wasIgnored = stream.hasStalled && !stream.isCreated;
+    attempts.stalls = stream.nextStalls;
+    attempts.wasIgnored = stream.wasIgnored;
   }
 }

@@ -99,7 +99,7 @@ export class WatchPool {
     const awaiting = streams.filter(({ isAwaitingResponse }) => isAwaitingResponse);
     if (awaiting.some((stream) => stream.silentTicks >= timeoutTicksOf(stream))) {
       // The other waiting streams are most likely stuck too, so they need not time out one by one.
-      for (const stream of awaiting) stream.hasStalled = true;
+      for (const stream of awaiting) stream.markStalled();
       this.#drop(client);
       return;
     }

@@ -31,22 +31,30 @@ export interface Stalls {
 
 export const noStalls: Stalls = { all: 0, pings: 0 };
 
+/** The most that etcd has confirmed on a stream. It only advances, in this order. */
+type Confirmed = 'nothing' | 'watch' | 'ping';
+
+/**
+ * The state of the last request, which creates the watch or is a ping. Any response counts as its
+ * response. `stalled` is final, because the pool then ends the stream.
+ */
+type RequestState = 'pending' | 'responded' | 'stalled';
+
 export class WatchStream implements Disposable {
   /** The stalls of the earlier streams of the same watch. */
   readonly stalls: Stalls;
-  /** Whether the stream was closed because a request got no response. */
-  hasStalled = false;
-  /** Whether etcd has responded to a ping on this stream. */
-  hasPingResponse = false;
   readonly #stream: GrpcStream;
   readonly #ping: Buffer;
   readonly #readAheadBytesMax: number;
+  #confirmed: Confirmed = 'nothing';
+  #request: RequestState = 'pending';
+  #silentTicks = 0;
+  /** The responses that the iterator has not taken yet. `#queuedBytes` estimates their memory. */
   #queue: Response[] = [];
   #queuedBytes = 0;
-  #isCreated = false;
-  #isAwaitingResponse = true;
-  #silentTicks = 0;
+  /** Set once the stream has ended. Nothing is received or queued afterwards. */
   #end: { readonly failure: unknown } | undefined;
+  /** Resumes the iterator, if it is waiting for a response. */
   #wake: (() => void) | undefined;
 
   constructor(
@@ -69,18 +77,26 @@ export class WatchStream implements Disposable {
     return this.#end !== undefined;
   }
 
-  get isCreated(): boolean {
-    return this.#isCreated;
+  /** Whether the stream stalled before etcd confirmed the watch. */
+  get wasIgnored(): boolean {
+    return this.#request === 'stalled' && this.#confirmed === 'nothing';
+  }
+
+  /** The `stalls` for the watch's next stream. A response to a ping ends a series of stalls. */
+  get nextStalls(): Stalls {
+    const earlier = this.#confirmed === 'ping' ? noStalls : this.stalls;
+    if (this.#request !== 'stalled') return earlier;
+    return { all: earlier.all + 1, pings: earlier.pings + (this.wasIgnored ? 0 : 1) };
   }
 
   /** Whether the stream is still waiting for etcd to confirm the watch. */
   get isOpening(): boolean {
-    return !this.#isCreated && !this.isOver;
+    return this.#confirmed === 'nothing' && !this.isOver;
   }
 
   /** Whether the create request or a ping is awaiting a response. */
   get isAwaitingResponse(): boolean {
-    return this.#isAwaitingResponse;
+    return this.#request === 'pending';
   }
 
   /** Ticks since the last request or response. */
@@ -93,9 +109,14 @@ export class WatchStream implements Disposable {
   }
 
   ping(): void {
-    this.#isAwaitingResponse = true;
+    this.#request = 'pending';
     this.#silentTicks = 0;
     this.#stream.write(this.#ping);
+  }
+
+  /** Gives up on the pending request. The caller must end the stream next. */
+  markStalled(): void {
+    this.#request = 'stalled';
   }
 
   /**
@@ -130,7 +151,7 @@ export class WatchStream implements Disposable {
 
   #receive(bytes: Buffer): void {
     if (this.#end) return;
-    this.#isAwaitingResponse = false;
+    this.#request = 'responded';
     this.#silentTicks = 0;
     let response: Response;
     try {
@@ -139,11 +160,11 @@ export class WatchStream implements Disposable {
       this.end(failure);
       return;
     }
-    if (response.created && this.#isCreated) {
-      this.hasPingResponse = true;
-      return;
+    if (response.created) {
+      // A ping is a create request too, so every such response but the first belongs to a ping.
+      this.#confirmed = this.#confirmed === 'nothing' ? 'watch' : 'ping';
+      if (this.#confirmed === 'ping') return;
     }
-    this.#isCreated ||= response.created;
     this.#queue.push(response);
     this.#queuedBytes += bytes.length + responseBytes;
     if (this.#queuedBytes > this.#readAheadBytesMax) this.end();
