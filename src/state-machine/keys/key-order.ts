@@ -3,11 +3,11 @@
  * lease.
  *
  * The index is a two-level structure: a list of sorted blocks of key addresses (`key-block.ts`),
- * and one more block that holds the first key of each. The order is pluggable, and `ByteOrdering`
- * is the usual lexicographic one. Readers in other threads use only the hash table, so this index
- * lives on the node's heap and not in shared memory.
+ * and one more block that holds the first key of each. The order is pluggable, and
+ * `byte-ordering.ts` has the usual one. Readers in other threads use only the hash table, so this
+ * index lives on the node's heap and not in shared memory.
  */
-import type { Address, MemoryView } from '../memory/memory.ts';
+import type { Address } from '../memory/memory.ts';
 import { KeyBlock, type Ordering } from './key-block.ts';
 
 /** A position between two keys. It is valid until a key is added or removed. */
@@ -247,64 +247,4 @@ export class KeyOrder {
 
 export function isBefore(a: KeyPosition, b: KeyPosition): boolean {
   return a.block < b.block || (a.block === b.block && a.at < b.at);
-}
-
-/** Orders keys lexicographically by unsigned bytes. */
-export class ByteOrdering implements Ordering {
-  readonly #memory: MemoryView;
-
-  constructor(memory: MemoryView) {
-    this.#memory = memory;
-  }
-
-  compare(a: Address, b: Address): number {
-    return compareKeys(this.#memory.words, a, b);
-  }
-
-  sharedBytes(a: Address, b: Address, bytesMax: number): number {
-    const { words } = this.#memory;
-    const end = Math.min(bytesMax, Math.max(words[2 * a + 1] ?? 0, words[2 * b + 1] ?? 0));
-    for (let offset = 0; offset < end; offset += 4) {
-      const difference = wordOf(words, a, offset) ^ wordOf(words, b, offset);
-      if (difference === 0) continue;
-      const lowestBit = 31 - Math.clz32(difference & -difference);
-      return Math.min(bytesMax, offset + (lowestBit >>> 3));
-    }
-    return bytesMax;
-  }
-
-  headOf(key: Address, offset: number): number {
-    const { words } = this.#memory;
-    const bits = 8 * (offset & 3);
-    const word = wordOf(words, key, offset & ~3);
-    if (bits === 0) return bigEndian(word);
-    return bigEndian((word >>> bits) | (wordOf(words, key, (offset & ~3) + 4) << (32 - bits)));
-  }
-}
-
-/**
- * Returns four bytes of a key at an offset that is a multiple of 4, with zeros past the key's end.
- */
-function wordOf(words: Int32Array, key: Address, offset: number): number {
-  return offset < (words[2 * key + 1] ?? 0) ? (words[2 * key + 3 + (offset >>> 2)] ?? 0) : 0;
-}
-
-/** Compares two keys by unsigned bytes. Returns a negative number if `a` sorts before `b`. */
-export function compareKeys(words: Int32Array, a: Address, b: Address): number {
-  const aBytes = words[2 * a + 1] ?? 0;
-  const bBytes = words[2 * b + 1] ?? 0;
-  const count = (Math.min(aBytes, bBytes) + 3) >> 2;
-  for (let at = 3; at < count + 3; at += 1) {
-    const one = words[2 * a + at] ?? 0;
-    const other = words[2 * b + at] ?? 0;
-    if (one !== other) return bigEndian(one) - bigEndian(other);
-  }
-  // Keys are padded with zeros, so if all words match, the shorter key is a prefix and sorts first.
-  return aBytes - bBytes;
-}
-
-/** Swaps the bytes of a word so that the first byte in memory is the most significant. */
-function bigEndian(word: number): number {
-  const turned = (word << 24) | ((word & 0xff00) << 8) | ((word >>> 8) & 0xff00) | (word >>> 24);
-  return turned >>> 0;
 }

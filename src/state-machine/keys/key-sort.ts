@@ -7,7 +7,7 @@
  * array of numbers much faster than it calls a comparison function, and each key is read only once
  * per round.
  */
-import { compareKeys } from './key-order.ts';
+import { compareKeys } from './byte-ordering.ts';
 import type { KeyView } from './key-view.ts';
 
 /** A run of at most this many keys is sorted by insertion sort. */

@@ -7,8 +7,9 @@
  * sort first. A key takes 8 to 32 bytes in this index.
  */
 import { deadlineOf, firstDeadlineId, isDueLease } from '../../protocol/entry.ts';
+import { compareKeys } from '../keys/byte-ordering.ts';
 import type { Ordering } from '../keys/key-block.ts';
-import { compareKeys, KeyOrder } from '../keys/key-order.ts';
+import { KeyOrder } from '../keys/key-order.ts';
 import { leaseOf } from '../keys/version.ts';
 import type { Address, MemoryView } from '../memory/memory.ts';
 

@@ -1,0 +1,87 @@
+/**
+ * The usual order of keys: lexicographic, by unsigned bytes. It reads the keys in shared memory
+ * (`key-table.ts` shows their layout) a 32-bit word at a time, and relies on two facts:
+ *
+ * - The bytes of a key start at a word boundary, and its last word is padded with zeros.
+ * - Words are little-endian, so the first of their four bytes is the least significant. Two words
+ *   compare like their bytes only after `bigEndian` has reversed them.
+ */
+import type { Address, MemoryView } from '../memory/memory.ts';
+import type { Ordering } from './key-block.ts';
+import { keyWord } from './key-view.ts';
+
+export class ByteOrdering implements Ordering {
+  readonly #memory: MemoryView;
+
+  constructor(memory: MemoryView) {
+    this.#memory = memory;
+  }
+
+  compare(a: Address, b: Address): number {
+    return compareKeys(this.#memory.words, a, b);
+  }
+
+  sharedBytes(a: Address, b: Address, bytesMax: number): number {
+    const { words } = this.#memory;
+    const end = Math.min(bytesMax, Math.max(lengthOf(words, a), lengthOf(words, b)));
+    for (let offset = 0; offset < end; offset += 4) {
+      const one = wordOf(words, a, offset);
+      const other = wordOf(words, b, offset);
+      if (one !== other) return Math.min(bytesMax, offset + firstDifferentByte(one, other));
+    }
+    return bytesMax;
+  }
+
+  headOf(key: Address, offset: number): number {
+    const { words } = this.#memory;
+    const skippedBytes = offset % 4;
+    const first = wordOf(words, key, offset - skippedBytes);
+    if (skippedBytes === 0) return bigEndian(first);
+    // The four bytes straddle two words. Shift the skipped bytes out of the first one, and fill the
+    // space from the start of the second.
+    const second = wordOf(words, key, offset - skippedBytes + 4);
+    const skippedBits = 8 * skippedBytes;
+    return bigEndian((first >>> skippedBits) | (second << (32 - skippedBits)));
+  }
+}
+
+/** Compares two keys by unsigned bytes. Returns a negative number if `a` sorts before `b`. */
+export function compareKeys(words: Int32Array, a: Address, b: Address): number {
+  const aBytes = lengthOf(words, a);
+  const bBytes = lengthOf(words, b);
+  const commonBytes = Math.min(aBytes, bBytes);
+  for (let index = 0; 4 * index < commonBytes; index += 1) {
+    const one = dataWord(words, a, index);
+    const other = dataWord(words, b, index);
+    if (one !== other) return bigEndian(one) - bigEndian(other);
+  }
+  // Keys are padded with zeros, so if all words match, the shorter key is a prefix and sorts first.
+  return aBytes - bBytes;
+}
+
+// An address counts 8-byte units, so twice the address is an index into `words`.
+
+function lengthOf(words: Int32Array, key: Address): number {
+  return words[2 * key + keyWord.length] ?? 0;
+}
+
+function dataWord(words: Int32Array, key: Address, index: number): number {
+  return words[2 * key + keyWord.text + index] ?? 0;
+}
+
+/** Returns the four bytes of a key at `offset`, a multiple of 4, with zeros past the key's end. */
+function wordOf(words: Int32Array, key: Address, offset: number): number {
+  return offset < lengthOf(words, key) ? dataWord(words, key, offset / 4) : 0;
+}
+
+/** Returns the position, from 0 to 3, of the first byte in which two different words differ. */
+function firstDifferentByte(one: number, other: number): number {
+  const equalLeadingBits = Math.clz32(bigEndian(one) ^ bigEndian(other));
+  return Math.floor(equalLeadingBits / 8);
+}
+
+/** Reverses the four bytes of a word. The result is unsigned, so it can be compared with `<`. */
+function bigEndian(word: number): number {
+  const turned = (word << 24) | ((word & 0xff00) << 8) | ((word >>> 8) & 0xff00) | (word >>> 24);
+  return turned >>> 0;
+}
