@@ -11,22 +11,14 @@
  */
 import type { Frame } from '../actor/mailbox/mailbox.ts';
 import type { ActorId } from '../actor/space.ts';
+import { BitSet } from '../base/memory/bit-set.ts';
 import { nodeBounds } from './bounds.ts';
 
 /** Request ids run from 1 to just below this value, and then wrap around. */
 const idsEnd = 2 ** 31;
 
-interface Window {
-  readonly incarnation: number;
-  newest: number;
-  /**
-   * A circular bitmap of the last `windowIds` ids. A set bit means that the request has arrived.
-   */
-  readonly bits: Int32Array;
-}
-
 export class DuplicateFilter {
-  readonly #windows = new Map<ActorId, Window>();
+  readonly #windows = new Map<ActorId, IdWindow>();
   readonly #windowIds: number;
 
   constructor(windowIds: number = nodeBounds.windowIds) {
@@ -39,20 +31,12 @@ export class DuplicateFilter {
    */
   isFirst({ source, sourceIncarnation, correlationId: id }: Frame): boolean {
     if (id === 0) return true;
-    const windowIds = this.#windowIds;
     let window = this.#windows.get(source);
     if (window?.incarnation !== sourceIncarnation) {
-      window = { incarnation: sourceIncarnation, newest: id, bits: new Int32Array(windowIds / 32) };
+      window = new IdWindow({ incarnation: sourceIncarnation, size: this.#windowIds, firstId: id });
       this.#windows.set(source, window);
     }
-    const ahead = distance(window.newest, id);
-    if (ahead <= -windowIds) return false;
-    if (ahead > 0) advance(window, ahead, id);
-    const at = id & (windowIds - 1);
-    const word = window.bits[at >> 5] ?? 0;
-    const bit = 1 << (at & 31);
-    window.bits[at >> 5] = word | bit;
-    return (word & bit) === 0;
+    return window.add(id);
   }
 
   /** Discards the window of a sender that has disconnected permanently. */
@@ -61,21 +45,59 @@ export class DuplicateFilter {
   }
 }
 
+/** Which of the last `size` request ids of one sender have arrived. */
+class IdWindow {
+  readonly incarnation: number;
+  /** A power of two, so that an id keeps its slot when the ids wrap around. */
+  readonly #size: number;
+  /** The slots of those ids from `#newest - #size + 1` to `#newest` that have arrived. */
+  readonly #arrived: BitSet;
+  #newest: number;
+
+  constructor(start: { incarnation: number; size: number; firstId: number }) {
+    this.incarnation = start.incarnation;
+    this.#size = start.size;
+    this.#arrived = new BitSet(start.size);
+    this.#newest = start.firstId;
+  }
+
+  /** Records an id. Returns false if it has arrived before, or is too old to tell. */
+  add(id: number): boolean {
+    const ahead = distance(this.#newest, id);
+    if (ahead <= -this.#size) return false;
+    if (ahead > 0) {
+      this.#freeNextSlots(ahead);
+      this.#newest = id;
+    }
+    const slot = this.#slotOf(id);
+    if (this.#arrived.has(slot)) return false;
+    this.#arrived.add(slot);
+    return true;
+  }
+
+  /** Forgets the oldest ids, whose slots the `count` ids after `#newest` take over. */
+  #freeNextSlots(count: number): void {
+    if (count >= this.#size) {
+      this.#arrived.clear();
+      return;
+    }
+    for (let step = 1; step <= count; step += 1) {
+      this.#arrived.delete(this.#slotOf(this.#newest + step));
+    }
+  }
+
+  #slotOf(id: number): number {
+    return modulo(id, this.#size);
+  }
+}
+
 /** Returns how far `id` is ahead of `newest`, allowing for wraparound. Negative if it is behind. */
 function distance(newest: number, id: number): number {
-  const ahead = (id - newest) & (idsEnd - 1);
+  const ahead = modulo(id - newest, idsEnd);
   return ahead < idsEnd / 2 ? ahead : ahead - idsEnd;
 }
 
-/** Slides the window forward to `id`, and marks the ids in between as not yet received. */
-function advance(window: Window, ahead: number, id: number): void {
-  const windowIds = window.bits.length << 5;
-  if (ahead >= windowIds) window.bits.fill(0);
-  else {
-    for (let next = window.newest + 1; next <= window.newest + ahead; next += 1) {
-      const at = next & (windowIds - 1);
-      window.bits[at >> 5] = (window.bits[at >> 5] ?? 0) & ~(1 << (at & 31));
-    }
-  }
-  window.newest = id;
+/** Unlike `%`, this never returns a negative number. */
+function modulo(number: number, powerOfTwo: number): number {
+  return number & (powerOfTwo - 1);
 }

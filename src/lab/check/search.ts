@@ -11,6 +11,7 @@
  * be placed next, and which state each one leads to.
  */
 import type { Clock } from '../../base/time/clock.ts';
+import { PlacedSet } from './placed-set.ts';
 
 /**
  * The problem to search. Operations are numbered from 0, starting with the required ones in
@@ -213,65 +214,4 @@ class Search {
     this.#keepBest();
     return { verdict, exhausted, order: this.#best };
   }
-}
-
-const full = 0xffffffff;
-
-/**
- * The set of placed operations as a bitset: first the required operations, then the optional ones.
- */
-class PlacedSet {
-  readonly #words: Uint32Array;
-  readonly #required: number;
-  /** The index of the first word that holds optional operations. */
-  readonly #optionalWord: number;
-  /** Every word before this index is full. */
-  #low = 0;
-  /** Every word of required operations after this index is empty. */
-  #high = 0;
-
-  constructor(count: number, required: number) {
-    this.#required = required;
-    this.#optionalWord = (required + 31) >> 5;
-    this.#words = new Uint32Array(this.#optionalWord + ((count - required + 31) >> 5) + 1);
-  }
-
-  add(operation: number): void {
-    const bit = this.#bitOf(operation);
-    this.#words[bit >> 5] = (this.#words[bit >> 5] as number) | (1 << (bit & 31));
-    if (operation < this.#required && bit >> 5 > this.#high) this.#high = bit >> 5;
-  }
-
-  remove(operation: number): void {
-    const bit = this.#bitOf(operation);
-    this.#words[bit >> 5] = (this.#words[bit >> 5] as number) & ~(1 << (bit & 31));
-    if (operation < this.#required && bit >> 5 < this.#low) this.#low = bit >> 5;
-  }
-
-  /**
-   * Returns the cache key of this set combined with a state. The key skips the full words at the
-   * start and the empty ones at the end, so its length depends only on how many operations are
-   * concurrent, not on the length of the history.
-   */
-  keyWith(state: number): string {
-    const words = this.#words;
-    while (this.#low < this.#high && words[this.#low] === full) this.#low += 1;
-    while (this.#high > this.#low && words[this.#high] === 0) this.#high -= 1;
-    let key = pair(state) + pair(this.#low) + String.fromCharCode(this.#high - this.#low);
-    for (let at = this.#low; at <= this.#high; at++) key += pair(words[at] as number);
-    for (let at = this.#optionalWord; at < words.length; at++) {
-      const word = words[at] as number;
-      if (word !== 0) key += pair(at) + pair(word);
-    }
-    return key;
-  }
-
-  #bitOf(operation: number): number {
-    const required = this.#required;
-    return operation < required ? operation : this.#optionalWord * 32 + operation - required;
-  }
-}
-
-function pair(word: number): string {
-  return String.fromCharCode(word & 0xffff, word >>> 16);
 }

@@ -48,14 +48,24 @@ interface SearchState {
   readonly firstReturn: number;
 }
 
-/**
- * The search space of one register. A state is encoded as twice the value's number, plus one if an
- * optional write just set the value.
- */
+/** The search needs a state as one integer: the value's number, with `isFresh` as an extra bit. */
+function encodeState(value: number, isFresh: boolean): number {
+  return 2 * value + Number(isFresh);
+}
+
+function valueIn(state: number): number {
+  return state >> 1;
+}
+
+function isFreshIn(state: number): boolean {
+  return (state & 1) === 1;
+}
+
+/** The search space of one register. */
 export class RegisterSpace implements SearchSpace {
   readonly count: number;
   readonly required: number;
-  readonly initial: number = 2 * absent;
+  readonly initial: number = encodeState(absent, false);
   readonly #problem: RegisterProblem;
   readonly #list: EntryList;
   /**
@@ -95,8 +105,8 @@ export class RegisterSpace implements SearchSpace {
 
   step(state: number, operation: number): number {
     const written = this.#at('writes', operation);
-    if (operation >= this.required) return 2 * written + 1;
-    return 2 * (written === none ? state >> 1 : written);
+    if (operation >= this.required) return encodeState(written, true);
+    return encodeState(written === none ? valueIn(state) : written, false);
   }
 
   lift(operation: number): void {
@@ -114,9 +124,9 @@ export class RegisterSpace implements SearchSpace {
   }
 
   moves(state: number): readonly number[] {
-    const value = state >> 1;
+    const value = valueIn(state);
     if (this.#isOversubscribed(value)) return [];
-    const isFresh = (state & 1) === 1;
+    const isFresh = isFreshIn(state);
     const firstReturn = this.#list.gather();
     const { open } = this.#list;
     const matchingRead = open.find(
