@@ -5,7 +5,7 @@
  */
 import { type ActorContext, type Behavior, type Frame, runActor } from '../../src/actor/index.ts';
 
-/** The kinds of frame (message) that the two threads exchange. */
+/** The kinds of frame that the two threads exchange. */
 export const floodKind = 1;
 export const pingKind = 2;
 

@@ -3,8 +3,8 @@
  * consensus.
  *
  * This actor poses as a Raft leader to a regular client, and applies each write to the state
- * machine as soon as it arrives. The client, the frames (messages), the state machine and the
- * responses are the same as with a real replica. Only Raft and its log are missing.
+ * machine as soon as it arrives. The client, the frames, the state machine and the responses are
+ * the same as with a real replica. Only Raft and its log are missing.
  */
 
 import { runActor } from '../../src/actor/actor.ts';

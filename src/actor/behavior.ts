@@ -4,8 +4,8 @@
  * An actor is defined by a `StartActor` function, which the runtime calls each time the actor
  * starts or restarts. The function receives an `ActorContext`, which gives access to the mailbox
  * and to links to other actors, and returns a `Behavior`. The runtime then calls the behavior's
- * `turn` whenever frames (binary messages) have arrived or a deadline is due. One turn is one
- * iteration of the actor's loop: read the mailbox, do the work, and send.
+ * `turn` whenever frames have arrived or a deadline is due. One turn is one iteration of the
+ * actor's loop: read the mailbox, do the work, and send.
  */
 
 import type { ControlMethods } from './control.ts';
@@ -29,7 +29,7 @@ export interface ActorContext<Data = unknown> {
    * provides their common clock.
    */
   readonly space: Space;
-  /** The mailbox from which the actor reads its incoming frames (binary messages). */
+  /** The mailbox from which the actor reads its incoming frames. */
   readonly mailbox: Mailbox;
   /**
    * This actor's startup data: the `data` option that was passed to `Supervisor.start`. An actor
@@ -54,7 +54,7 @@ export interface ActorContext<Data = unknown> {
    */
   readonly ask: Messenger['ask'];
   /**
-   * Returns the link for sending binary messages to another actor. Returns `undefined` if the two
+   * Returns the link for sending frames to another actor. Returns `undefined` if the two
    * actors are not connected. The supervisor has id 0.
    */
   link(peer: ActorId): LinkWriter | undefined;

@@ -2,7 +2,7 @@
  * The actor runtime's scheduler for one thread. It runs the turns of all the supervisor's actors
  * (message-driven tasks) in that thread, shares the thread with the Node.js event loop, and sleeps
  * when there is no work. A turn is one call of `Behavior.turn`, in which an actor handles the
- * frames (binary messages) that have arrived for it.
+ * frames that have arrived for it.
  *
  * An actor gets a turn when its `dueMs` deadline passes, or when someone rings for it. To ring is
  * to flag the actor in shared memory and signal the thread's doorbell, a word that the thread waits

@@ -5,10 +5,10 @@
  * start to its death).
  *
  * A `RunningActor` is built from the `ActorRecord` that the supervisor sends. It opens the actor's
- * links (one-way channels in shared memory), as a mailbox for incoming frames (binary messages) and
- * a `LinkWriter` for each peer. `run` then registers the actor's behavior with the thread's `Loop`.
- * From then on, the supervisor reports new links and dead peers through `control`, until `close`
- * stops the actor gracefully or `abandon` kills it.
+ * links (one-way channels in shared memory), as a mailbox for incoming frames and a `LinkWriter`
+ * for each peer. `run` then registers the actor's behavior with the thread's `Loop`. From then on,
+ * the supervisor reports new links and dead peers through `control`, until `close` stops the actor
+ * gracefully or `abandon` kills it.
  */
 
 import { isRaftError } from '../base/errors.ts';

@@ -1,8 +1,8 @@
 /**
- * The transport interface through which the store client exchanges frames (binary messages) with
- * the nodes. A client in the same process as the nodes is an actor and uses ring buffers in shared
- * memory. A client of a shared store implements the same interface over the socket to the host, the
- * process that runs the nodes.
+ * The transport interface through which the store client exchanges frames with the nodes. A client
+ * in the same process as the nodes is an actor and uses ring buffers in shared memory. A client of
+ * a shared store implements the same interface over the socket to the host, the process that runs
+ * the nodes.
  */
 import type { Lane, Refusal } from '../actor/mailbox/link.ts';
 import type { Mailbox } from '../actor/mailbox/mailbox.ts';

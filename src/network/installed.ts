@@ -2,8 +2,8 @@
  * Handles for injected network faults, and the options for installing a partition.
  *
  * Installing a fault (a rule or a partition) returns an `Installed` handle, and releasing or
- * disposing the handle removes the fault. Some faults hold frames (messages in transit) instead of
- * dropping them, so the caller of `release` can choose whether those frames are delivered.
+ * disposing the handle removes the fault. Some faults hold frames instead of dropping them, so the
+ * caller of `release` can choose whether those frames are delivered.
  */
 
 import {

@@ -1,8 +1,7 @@
 /**
  * The network model's table of endpoints (nodes and clients), installed faults, and per-link state.
- * A link is one direction between two endpoints. `Network` consults the table for every frame
- * (message in transit) to find the rules that apply to its link, and whether a partition cuts the
- * link.
+ * A link is one direction between two endpoints. `Network` consults the table for every frame to
+ * find the rules that apply to its link, and whether a partition cuts the link.
  *
  * Link state is created on first use and cached. Changing the faults only increments the table's
  * `revision`, and each link is recomputed the next time it is looked up. A frame therefore costs

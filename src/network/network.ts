@@ -1,6 +1,6 @@
 /**
- * The network model behind balsa's fault injection. It decides what happens to each frame (an
- * encoded message between nodes or clients) and when the frame arrives.
+ * The network model behind balsa's fault injection. It decides what happens to each frame
+ * and when the frame arrives.
  *
  * Frames travel on links, and a link is one direction between two endpoints. There are two kinds of
  * fault. A rule (`rule.ts`) drops, delays, duplicates, reorders, corrupts, throttles or holds the

@@ -1,7 +1,7 @@
 /**
- * The network model's queue of frames (messages) that were submitted but not yet delivered.
- * Scheduled frames wait in a heap ordered by due time. Held frames, which a fault keeps back until
- * it is removed, wait in a list.
+ * The network model's queue of frames that were submitted but not yet delivered. Scheduled frames
+ * wait in a heap ordered by due time. Held frames, which a fault keeps back until it is removed,
+ * wait in a list.
  *
  * This file enforces FIFO order on each link. Unless a rule reordered it, a frame is due no earlier
  * than the previous frame on its link, including held ones, and frames that are due at the same

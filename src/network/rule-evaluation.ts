@@ -1,7 +1,7 @@
 /**
- * Evaluates the network fault rules for one frame (a message in transit): whether it is dropped,
- * duplicated, delayed, reordered, corrupted or held. `Network` first calls `actingRulesOf` to find
- * the rules that match, and passes them to `isLostBy`, `copiesOf` and `treatmentOf`.
+ * Evaluates the network fault rules for one frame: whether it is dropped, duplicated, delayed,
+ * reordered, corrupted or held. `Network` first calls `actingRulesOf` to find the rules that match,
+ * and passes them to `isLostBy`, `copiesOf` and `treatmentOf`.
  *
  * All matching rules take effect together, so their order rarely matters. One rule is enough to
  * drop or hold the frame, delays and copies add up, and the frame passes through bandwidth rules

@@ -1,7 +1,7 @@
 /**
- * Network fault rules: their public types and their validation. A rule selects frames (messages in
- * transit) by link, kind and content, and applies one effect to them, such as dropping or delaying
- * them. `LinkOptions` is a shorthand that expands into several rules.
+ * Network fault rules: their public types and their validation. A rule selects frames by link, kind
+ * and content, and applies one effect to them, such as dropping or delaying them. `LinkOptions` is
+ * a shorthand that expands into several rules.
  *
  * Rules are plain data unless their `content` is a function, so they can be written in a script,
  * sent to another thread and printed. `rule-evaluation.ts` applies them to frames.

@@ -1,7 +1,7 @@
 /**
- * Defines the kinds of frames (messages) that clients and nodes exchange, and the codes that they
- * carry. Frame bodies are little endian. Each frame also has a correlation id, which is normally
- * the request id that the client chose.
+ * Defines the kinds of frames that clients and nodes exchange, and the codes that they carry. Frame
+ * bodies are little endian. Each frame also has a correlation id, which is normally the request id
+ * that the client chose.
  *
  *     write           client -> node   a batch of commands (command.ts)
  *     redirect-write  node -> leader   the same batch, forwarded under the node's correlation id

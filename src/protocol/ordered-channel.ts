@@ -1,8 +1,8 @@
 /**
  * A reliable, ordered message channel between a client and a node, used for watches. Messages of
- * any length are split into parts, one per frame (the unit that the transport carries). Each
- * message arrives exactly once and in order, even if frames are lost, duplicated or reordered. The
- * protocol is go-back-N, and both ends run the same code.
+ * any length are split into parts, one per frame. Each message arrives exactly once and in order,
+ * even if frames are lost, duplicated or reordered. The protocol is go-back-N, and both ends run
+ * the same code.
  *
  *     0          8          16      20      24
  *     | sequence | received | flags | topic | a part of a message |

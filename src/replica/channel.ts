@@ -1,7 +1,7 @@
 /**
- * The interfaces through which a node sends frames (binary messages) to other actors, such as nodes
- * and clients. To avoid a copy, a frame is written in place: call `begin`, write the body into
- * `bytes` at `offset`, and call `end`.
+ * The interfaces through which a node sends frames to other actors, such as nodes and clients. To
+ * avoid a copy, a frame is written in place: call `begin`, write the body into `bytes` at `offset`,
+ * and call `end`.
  *
  * On real threads, a `Channel` is a `LinkWriter`, which writes to a ring buffer in shared memory.
  * The simulator has its own implementation. Each link has two lanes, so that small control messages

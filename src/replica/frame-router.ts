@@ -1,6 +1,6 @@
 /**
- * Routes each frame (binary message) that a replica, one node of the cluster, receives to the
- * component that handles it. The route depends on the sender and on the kind of frame:
+ * Routes each frame that a replica, one node of the cluster, receives to the component that handles
+ * it. The route depends on the sender and on the kind of frame:
  *
  *     node     Raft message                     ──> the Raft core
  *              forwarded write                  ──> `Proposer`, or rejected if not the leader

@@ -1,8 +1,8 @@
 /**
  * One node of the cluster, and the central file of `src/replica/`. A `Replica` connects the pure
- * Raft core to the node's storage, its state machine, and the frames (binary messages) that it
- * exchanges with clients and other nodes. It contains no threads or timers, so the same code runs
- * on a worker thread (`node/node.ts`) and in the simulator. `boot.ts` creates it.
+ * Raft core to the node's storage, its state machine, and the frames that it exchanges with clients
+ * and other nodes. It contains no threads or timers, so the same code runs on a worker thread
+ * (`node/node.ts`) and in the simulator. `boot.ts` creates it.
  *
  * The caller drives the replica in loop iterations. In each one, it reports elapsed time with
  * `tick`, passes every frame in the mailbox to `receive`, and calls `flush` before it releases the

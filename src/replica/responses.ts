@@ -1,7 +1,6 @@
 /**
  * Sends a node's responses and rejections to clients, and to followers that forwarded a write. Each
- * is written as a frame (binary message) to a fixed-size ring buffer in shared memory, which the
- * receiver reads.
+ * is written as a frame to a fixed-size ring buffer in shared memory, which the receiver reads.
  *
  * A response that does not fit into the receiver's ring buffer is queued here, in order, and
  * retried by `flush`. While a client has queued responses, the node stops reading its requests.

@@ -1,7 +1,7 @@
 /**
- * Tests `Mailbox`, which reads the frames (messages) that other actors send to one actor. Each
- * sender has a control lane and a lower-priority bulk lane. A drain is one pass over the waiting
- * frames, and an incarnation is one life of an actor between restarts.
+ * Tests `Mailbox`, which reads the frames that other actors send to one actor. Each sender has a
+ * control lane and a lower-priority bulk lane. A drain is one pass over the waiting frames, and an
+ * incarnation is one life of an actor between restarts.
  *
  * Each lane is a ring buffer in shared memory. A routed frame travels through the supervisor for
  * fault injection, and counts as in flight until it is received or dropped. A frame is stale if its

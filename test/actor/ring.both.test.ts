@@ -1,6 +1,6 @@
 /**
  * Tests `RingWriter` and `RingReader`, the single-producer, single-consumer ring buffer in shared
- * memory that carries frames (messages) between actors.
+ * memory that carries frames between actors.
  *
  * The writer reserves space for a frame, fills it, and then publishes it. The reader reads frames,
  * and then releases their space. To touch less memory, an empty ring buffer wraps around early,

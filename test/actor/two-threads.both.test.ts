@@ -1,8 +1,8 @@
 /**
  * Tests links, the message channels between actors, with actors in different threads under heavy
- * load. Frames (messages) travel through ring buffers in shared memory. They go either directly or,
- * when the link is routed for fault injection, through the supervisor. A "pitfall" is a numbered
- * category of bugs in docs/internals/mutation-tests.md.
+ * load. Frames travel through ring buffers in shared memory. They go either directly or, when the
+ * link is routed for fault injection, through the supervisor. A "pitfall" is a numbered category of
+ * bugs in docs/internals/mutation-tests.md.
  */
 import { openGuest } from '../../src/actor/guest.ts';
 import { envelopeBytes } from '../../src/actor/mailbox/envelope.ts';

@@ -1,8 +1,8 @@
 /**
- * Tests the effects that a rule of the simulated network can have on frames (messages): drop,
- * delay, duplicate, reorder, corrupt and throttle. A link is the one-way connection from one
- * endpoint (a node or client) to another. Control frames are urgent messages such as heartbeats,
- * and all other frames are data.
+ * Tests the effects that a rule of the simulated network can have on frames: drop, delay,
+ * duplicate, reorder, corrupt and throttle. A link is the one-way connection from one endpoint (a
+ * node or client) to another. Control frames are urgent messages such as heartbeats, and all other
+ * frames are data.
  */
 import test from 'ava';
 import type { Network } from '../../src/network/network.ts';

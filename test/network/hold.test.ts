@@ -1,7 +1,7 @@
 /**
- * Tests how rules and partitions of the simulated network hold frames (messages) back, and later
- * deliver or drop them. A rule injects a fault into the frames that it matches, and releasing a
- * rule or partition removes it. A partition either drops or holds the frames on the links (one-way
+ * Tests how rules and partitions of the simulated network hold frames back, and later deliver or
+ * drop them. A rule injects a fault into the frames that it matches, and releasing a rule or
+ * partition removes it. A partition either drops or holds the frames on the links (one-way
  * connections) that it cuts.
  *
  * Titles that cite chistributed, a simulator for a university course, cover behavior that must

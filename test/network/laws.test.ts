@@ -1,9 +1,9 @@
 /**
- * Tests properties of the simulated network that must hold for any random sequence of frames
- * (messages), rules and partitions, and tests that its random choices are reproducible. A rule
- * injects a fault, such as loss or delay, into the frames that it matches. A link is the one-way
- * connection from one endpoint (a node or client) to another. It is clean if nothing affects it and
- * no frame is waiting on it.
+ * Tests properties of the simulated network that must hold for any random sequence of frames, rules
+ * and partitions, and tests that its random choices are reproducible. A rule injects a fault, such
+ * as loss or delay, into the frames that it matches. A link is the one-way connection from one
+ * endpoint (a node or client) to another. It is clean if nothing affects it and no frame is waiting
+ * on it.
  */
 import test from 'ava';
 import * as fc from 'fast-check';

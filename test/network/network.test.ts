@@ -1,6 +1,6 @@
 /**
- * Tests the simulated `Network`: scheduling frames (messages), removing faults, limits, counters
- * and endpoints.
+ * Tests the simulated `Network`: scheduling frames, removing faults, limits, counters and
+ * endpoints.
  *
  * A rule injects a fault, such as loss or delay, into the frames that it matches. It can also hold
  * them until it is released, and so can a partition. A link is the one-way connection from one

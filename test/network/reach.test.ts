@@ -1,7 +1,6 @@
 /**
  * Tests `cutOffClients()`, which determines the clients that network faults completely prevent from
- * reaching a working cluster. A frame is a message, and a rule injects a fault into the frames that
- * it matches.
+ * reaching a working cluster. A rule injects a fault into the frames that it matches.
  */
 import test from 'ava';
 import { Prng } from '../../src/base/prng.ts';

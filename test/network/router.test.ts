@@ -1,8 +1,8 @@
 /**
- * Tests the `Router`, which applies network faults in a live cluster. Frames (messages) on a faulty
- * link take a detour through the router, while those on other links go directly. The router can
- * move to another thread at any time, taking its state with it. The simulated `Network` serves as
- * the reference model.
+ * Tests the `Router`, which applies network faults in a live cluster. Frames on a faulty link take
+ * a detour through the router, while those on other links go directly. The router can move to
+ * another thread at any time, taking its state with it. The simulated `Network` serves as the
+ * reference model.
  */
 import test from 'ava';
 import * as fc from 'fast-check';

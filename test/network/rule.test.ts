@@ -1,7 +1,7 @@
 /**
  * Tests how a rule of the simulated network, which injects a fault such as loss or delay, selects
- * the frames (messages) that it affects, and how rules are validated. A rule's `skip` option lets
- * the first matching frames pass, and `limit` is the number of frames that it affects.
+ * the frames that it affects, and how rules are validated. A rule's `skip` option lets the first
+ * matching frames pass, and `limit` is the number of frames that it affects.
  *
  * A link is the one-way connection from one endpoint (a node or client) to another. It is clean if
  * nothing affects it. `link()` installs several kinds of fault in one call.

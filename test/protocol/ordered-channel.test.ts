@@ -1,6 +1,6 @@
 /**
  * Tests `OrderedChannel`, which delivers messages reliably and in order over a transport that can
- * lose, duplicate or reorder frames (the packets that carry the messages).
+ * lose, duplicate or reorder frames.
  */
 import test from 'ava';
 import * as fc from 'fast-check';

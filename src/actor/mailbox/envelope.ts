@@ -1,6 +1,6 @@
 /**
- * The envelope: the header of every frame (binary message) that actors exchange through their
- * shared-memory ring buffers. It is 32 bytes long, little-endian and 8-byte aligned.
+ * The envelope: the header of every frame that actors exchange through their shared-memory ring
+ * buffers. It is 32 bytes long, little-endian and 8-byte aligned.
  *
  *     offset  size  field
  *      0      4     length of the frame, including the envelope

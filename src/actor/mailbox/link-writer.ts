@@ -1,7 +1,7 @@
 /**
- * The sending end of a link, the one-way channel in shared memory that carries frames (binary
- * messages) from one actor to another (`link.ts`). `LinkWriter` reserves space for a frame in one
- * of the link's ring buffers, and wakes the receiver.
+ * The sending end of a link, the one-way channel in shared memory that carries frames from one
+ * actor to another (`link.ts`). `LinkWriter` reserves space for a frame in one of the link's ring
+ * buffers, and wakes the receiver.
  *
  * While network faults are injected into a link, it is _routed_: the writer sends its frames on a
  * _detour_ through a router, which applies the faults.
@@ -14,7 +14,7 @@ import { RingWriter } from './ring.ts';
 
 /**
  * The sending end of a link, which is a one-way channel between two actors (tasks that communicate
- * by messages). The writer puts binary messages, called frames, directly into shared memory.
+ * by messages). The writer puts frames directly into shared memory.
  *
  * @example
  * function sendBytes(link: LinkWriter, kind: number, body: Uint8Array) {
@@ -99,9 +99,9 @@ export class LinkWriter {
   }
 
   /**
-   * Starts sending a frame (binary message) by reserving up to `bodyBytesMax` bytes for its body.
-   * Write the body to this link's `bytes` buffer at its `offset`, and then call `end`. Returns
-   * false, and stores the reason in `refusal`, if the frame cannot be sent.
+   * Starts sending a frame by reserving up to `bodyBytesMax` bytes for its body. Write the body to
+   * this link's `bytes` buffer at its `offset`, and then call `end`. Returns false, and stores the
+   * reason in `refusal`, if the frame cannot be sent.
    *
    * To avoid sending to an actor that has restarted, pass the `incarnation` that you expect it to
    * have. An actor's incarnation is the number of times that it has been started. The default, 0,
@@ -137,8 +137,8 @@ export class LinkWriter {
   }
 
   /**
-   * Sends the frame (binary message) that `begin` reserved, and wakes the receiving actor.
-   * `bodyBytes` is the number of bytes that you wrote to the frame's body.
+   * Sends the frame that `begin` reserved, and wakes the receiving actor. `bodyBytes` is the number
+   * of bytes that you wrote to the frame's body.
    */
   end(bodyBytes: number): void {
     const at = this.offset - envelopeBytes;
@@ -154,8 +154,8 @@ export class LinkWriter {
   }
 
   /**
-   * Sends a copy of `body` as one frame (binary message). Returns false and sets `refusal` if the
-   * frame cannot be sent.
+   * Sends a copy of `body` as one frame. Returns false and sets `refusal` if the frame cannot be
+   * sent.
    */
   send(lane: Lane, kind: number, body: Uint8Array, correlationId = 0): boolean {
     if (!this.begin(lane, kind, body.length, correlationId)) return false;
@@ -165,8 +165,8 @@ export class LinkWriter {
   }
 
   /**
-   * Sends an already encoded frame (binary message), including its header. The supervisor uses this
-   * method to relay frames between other actors.
+   * Sends an already encoded frame, including its header. The supervisor uses this method to relay
+   * frames between other actors.
    */
   forward(lane: Lane, frame: Uint8Array): boolean {
     this.#isRouted = false;

@@ -1,8 +1,8 @@
 /**
  * A link: the one-way channel from one actor to another, in shared memory. It has two ring buffers,
- * or lanes: a small one for control frames (binary messages) and a large one for bulk data, so that
- * urgent frames never wait behind data. This file defines the memory that the sender
- * (`link-writer.ts`), the receiver (`link-reader.ts`) and the supervisor share.
+ * or lanes: a small one for control frames and a large one for bulk data, so that urgent frames
+ * never wait behind data. This file defines the memory that the sender (`link-writer.ts`), the
+ * receiver (`link-reader.ts`) and the supervisor share.
  *
  * A link outlives restarts of its actors, so each frame names the incarnations (the runs of the two
  * actors) that it is from and for. Incarnation 0 in shared memory means that the actor is dead.
@@ -56,9 +56,9 @@ export type Refusal = 'full' | 'dead' | 'too-large';
  * communicates by messages, usually in its own thread.
  */
 export interface LinkCounters {
-  /** The number of frames (binary messages) sent over the link. It wraps around to 0 at 2^32. */
+  /** The number of frames sent over the link. It wraps around to 0 at 2^32. */
   readonly sent: number;
-  /** The number of frames (binary messages) rejected because the link's ring buffer was full. */
+  /** The number of frames rejected because the link's ring buffer was full. */
   readonly refusedFull: number;
   /**
    * The number of this link's messages that are waiting for the supervisor to relay them. When

@@ -1,7 +1,7 @@
 /**
- * An actor's mailbox, from which it reads the frames (binary messages) that other actors have sent
- * it. Each sender has its own link to the actor, with two ring buffers in shared memory: a control
- * lane and a bulk lane (`link.ts`). The mailbox is the receiving end of all those links.
+ * An actor's mailbox, from which it reads the frames that other actors have sent it. Each sender
+ * has its own link to the actor, with two ring buffers in shared memory: a control lane and a bulk
+ * lane (`link.ts`). The mailbox is the receiving end of all those links.
  *
  * `drain` first reads every control lane. It then reads the bulk lanes within a budget, starting at
  * a different link each time for fairness. It drops frames that are corrupt, and frames from or to
@@ -80,7 +80,7 @@ export interface DrainBudget {
 
 /** The counts of what an actor's mailbox has delivered and dropped since the actor started. */
 export interface MailboxCounters {
-  /** The number of frames (binary messages) that the mailbox has delivered. */
+  /** The number of frames that the mailbox has delivered. */
   readonly frames: number;
   /** The total size of the messages that the mailbox has delivered, in bytes. */
   readonly bytes: number;
@@ -102,7 +102,7 @@ const controlFramesMax = 4096;
 
 const emptyBuffer = Buffer.alloc(0);
 
-/** An actor's inbox, from which it reads the frames (binary messages) that other actors send it. */
+/** An actor's inbox, from which it reads the frames that other actors send it. */
 export class Mailbox {
   /** The id of the actor that reads this mailbox. */
   readonly owner: ActorId;
@@ -226,8 +226,8 @@ export class Mailbox {
   }
 
   /**
-   * Calls `handler` for each waiting frame (binary message), and returns how many were delivered.
-   * Call `release` afterwards to free their space.
+   * Calls `handler` for each waiting frame, and returns how many were delivered. Call `release`
+   * afterwards to free their space.
    */
   drain(handler: (frame: Frame) => void, budget: DrainBudget = {}): number {
     const { framesMax = 1024, bytesMax = 2 ** 20 } = budget;

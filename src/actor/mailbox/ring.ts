@@ -1,7 +1,7 @@
 /**
  * A lock-free ring buffer in shared memory, with one producer thread (`RingWriter`) and one
- * consumer thread (`RingReader`). It carries the variable-length frames (binary messages) that one
- * actor sends to another.
+ * consumer thread (`RingReader`). It carries the variable-length frames that one actor sends to
+ * another.
  *
  *         tail                      head
  *     ....|=frame=|==frame==|=frame=|..............

@@ -1,7 +1,6 @@
 /**
  * Implements the actor runtime's `tell` (send and forget) and `ask` (request and response) on top
- * of frames, the binary messages that actors exchange through ring buffers in shared memory. A
- * message can be any cloneable value.
+ * of frames. A message can be any cloneable value.
  *
  * Every actor has one `Messenger`. It gives each request a correlation id, and remembers which
  * incarnation (run) of the peer the request went to. Each request settles exactly once: by its
@@ -77,7 +76,7 @@ export interface MessengerCounters {
   /**
    * The number of incoming messages that the actor dropped because it could not handle them. For
    * example, an actor defined with `messageActor` handles only messages sent with `tell` or `ask`,
-   * and drops raw binary messages.
+   * and drops raw frames.
    */
   readonly unhandled: number;
 }
@@ -198,8 +197,7 @@ export class Messenger {
   }
 
   /**
-   * Passes an incoming binary message (a frame) to the messenger, and returns whether the messenger
-   * handled it.
+   * Passes an incoming frame to the messenger, and returns whether the messenger handled it.
    *
    * The messenger handles messages that were sent with `tell` or `ask`, and responses to `ask`.
    * Your own code must handle any other frame. The messenger keeps no reference to the frame.

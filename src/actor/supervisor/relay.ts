@@ -1,8 +1,8 @@
 /**
- * Reads the frames (binary messages) in a supervisor's mailbox. Those addressed to the supervisor
- * itself go to its `Messenger`, which handles `tell` and `ask`. The others are between two actors
- * whose link is _routed_: their frames take a detour through the supervisor, so that network faults
- * can be injected. Such frames go to the `onRouted` callback, or are dropped if there is none.
+ * Reads the frames in a supervisor's mailbox. Those addressed to the supervisor itself go to its
+ * `Messenger`, which handles `tell` and `ask`. The others are between two actors whose link is
+ * _routed_: their frames take a detour through the supervisor, so that network faults can be
+ * injected. Such frames go to the `onRouted` callback, or are dropped if there is none.
  */
 import { envelopeBytes } from '../mailbox/envelope.ts';
 import type { Links } from '../mailbox/links.ts';

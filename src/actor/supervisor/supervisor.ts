@@ -8,9 +8,9 @@
  * `guest-admission.ts` and `guests.ts`.
  *
  * The supervisor is also an actor itself, with id 0 and a link to and from every other actor.
- * Frames (binary messages) between two actors normally bypass the supervisor. If their link is set
- * to "routed", they go through its mailbox (`relay.ts`), or through a separate router, so that
- * network faults can be applied to them.
+ * Frames between two actors normally bypass the supervisor. If their link is set to "routed", they
+ * go through its mailbox (`relay.ts`), or through a separate router, so that network faults can be
+ * applied to them.
  */
 
 import { type MessagePort, threadId } from 'node:worker_threads';
@@ -402,7 +402,7 @@ export class Supervisor implements AsyncDisposable {
   }
 
   /**
-   * Returns the link for sending binary messages from the supervisor to an actor, or `undefined` if
+   * Returns the link for sending frames from the supervisor to an actor, or `undefined` if
    * the actor no longer exists.
    */
   linkTo(name: ActorName): LinkWriter | undefined {

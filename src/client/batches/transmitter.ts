@@ -2,10 +2,10 @@
  * Writes the store client's batches (groups of calls sent as one request) to the nodes, and tracks
  * the attempts that may still get a response. `Sender` decides when a batch is sent.
  *
- * An _attempt_ is one transmission of a batch, as one binary message (frame) to a node, through a
- * ring buffer in shared memory or, from another process, a socket. Each attempt has its own request
- * id, which the node repeats in its response. A resent batch keeps the ids of its earlier attempts,
- * because a late response to any of them settles it too.
+ * An _attempt_ is one transmission of a batch, as one frame to a node, through a ring buffer in
+ * shared memory or, from another process, a socket. Each attempt has its own request id, which the
+ * node repeats in its response. A resent batch keeps the ids of its earlier attempts, because a
+ * late response to any of them settles it too.
  *
  * A request id is the low 31 bits of the attempt's _number_, which only increases. Reads have odd
  * numbers and writes even ones, so that even a response that nobody waits for can be credited to the

@@ -2,8 +2,8 @@
  * Tells the nodes which old revisions of the store this client still needs, so that they do not
  * discard them from their history. Each scan or transaction (a _reader_) takes a _hold_ on the
  * revision that it reads, and the watches need every revision after the last one that they
- * received. `Holds` combines these into one frame (binary message) and sends it to every node,
- * because any node may become the next leader (`replica/watches/history-holds.ts`).
+ * received. `Holds` combines these into one frame and sends it to every node, because any node may
+ * become the next leader (`replica/watches/history-holds.ts`).
  *
  * An update that needs more history is sent immediately. One that needs less is delayed slightly,
  * so that a stream of short scans costs a few frames per second rather than six per scan.

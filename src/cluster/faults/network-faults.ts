@@ -3,10 +3,10 @@
  * `Cluster` methods `partition`, `link`, `rule`, `heal`, `slowMotion`, `onMessage`, `held` and
  * `inject`.
  *
- * Nodes and clients normally send frames (encoded messages) straight to each other's mailboxes in
- * shared memory. When a fault covers a link, its frames detour through a router, which drops,
- * delays, holds or alters them. This class resolves each fault's targets, installs the fault in the
- * router, returns a `Fault` handle that heals it, and reports both steps as events.
+ * Nodes and clients normally send frames straight to each other's mailboxes in shared memory. When
+ * a fault covers a link, its frames detour through a router, which drops, delays, holds or alters
+ * them. This class resolves each fault's targets, installs the fault in the router, returns a
+ * `Fault` handle that heals it, and reports both steps as events.
  *
  * The other files in this directory handle node and disk faults (`node-faults.ts`), validation
  * (`fault-resolver.ts`), and the effect of faults on clients' leases (`silent-clients.ts`).

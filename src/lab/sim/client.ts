@@ -4,7 +4,7 @@
  *
  * The wrapper also models what can happen to the thread: it can stall, exit, and be replaced by a
  * new one. Everything that would run on the thread, such as timers and the handling of incoming
- * frames (messages), goes through `do`, which postpones it during a stall.
+ * frames, goes through `do`, which postpones it during a stall.
  */
 
 import type { ActorId } from '../../actor/space.ts';

@@ -1,7 +1,7 @@
 /**
- * The mailbox of a simulated node or client: the frames (encoded messages) that have arrived but
- * have not been read yet. It replaces the ring buffers in shared memory through which real nodes
- * and clients (the _actors_) exchange messages.
+ * The mailbox of a simulated node or client: the frames that have arrived but have not been read
+ * yet. It replaces the ring buffers in shared memory through which real nodes and clients (the
+ * _actors_) exchange messages.
  *
  * As in a real mailbox there are two queues, called _lanes_. Frames in the _control_ lane are read
  * before those in the _bulk_ lane, so that large messages do not delay urgent ones. The reader can

@@ -4,8 +4,7 @@
  *
  * The node runs in loop iterations, called _turns_ in the code. In each one it advances its clock,
  * reads its mailbox, does the resulting work and sends its messages. It then sleeps until a frame
- * (an encoded message) arrives or a timer is due. Any other event, including a crash, can occur
- * between two iterations.
+ * arrives or a timer is due. Any other event, including a crash, can occur between two iterations.
  *
  * A `SimNode` and its disk outlive crashes. Each `start` boots a new _incarnation_ of the replica
  * from what the disk retained.

@@ -3,9 +3,9 @@
  * reproduced from a seed, but each incarnation of a node (one start until its stop) can write an
  * _input log_ of everything that it received.
  *
- * Playback boots a fresh replica for each input log, and gives it the same frames (encoded
- * messages), clock ticks and calls in the same loop iterations (_turns_). After each iteration, the
- * replica must be in the recorded state.
+ * Playback boots a fresh replica for each input log, and gives it the same frames, clock ticks and
+ * calls in the same loop iterations (_turns_). After each iteration, the replica must be in the
+ * recorded state.
  *
  * The input logs of a whole cluster are replayed in timestamp order, while a `ClusterHistory`
  * checks Raft's safety properties: one leader per term, log matching, leader completeness,

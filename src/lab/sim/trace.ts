@@ -1,6 +1,6 @@
 /**
- * The event trace of a simulator run. Every delivered frame (message), loop iteration of a node,
- * fault and call is mixed into a running hash, the _digest_. Two runs with the same digest behaved
+ * The event trace of a simulator run. Every delivered frame, loop iteration of a node, fault and
+ * call is mixed into a running hash, the _digest_. Two runs with the same digest behaved
  * identically, which is how tests verify that the simulator is deterministic.
  *
  * On request, the trace also emits readable lines (`balsa sim replay --trace`).

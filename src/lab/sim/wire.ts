@@ -2,9 +2,9 @@
  * The simulator's transport between actors (nodes and clients). It replaces the shared-memory ring
  * buffers that connect real threads.
  *
- * A sender writes a message to a `Wire`, which encodes it as a _frame_, a sequence of bytes. If the
- * link has a fault, the frame first passes through the `Network` model, which may drop, delay or
- * duplicate it. Every frame then takes the normal latency to reach the receiver's inbox.
+ * A sender writes a message to a `Wire`, which encodes it as a frame. If the link has a fault, the
+ * frame first passes through the `Network` model, which may drop, delay or duplicate it. Every
+ * frame then takes the normal latency to reach the receiver's inbox.
  *
  *     begin, fill, end ─┬─ link without faults ───────────────────────┬─ latency ──> the inbox
  *                       └─ Network.submit ──(loss, delay, …)──> due ──┘

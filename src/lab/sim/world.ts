@@ -3,10 +3,10 @@
  * real clients on one thread, their network and disks, the virtual clock, and the invariant checks.
  * `SimulatedCluster` adds fault injection on top. The options are in `world-options.ts`.
  *
- * The world processes one event at a time, either a timer or a frame (an encoded message) that the
- * network releases. An event that may have settled a promise calls `requestFlush`, and the world
- * then lets all promise callbacks run before the next event. No other work on the thread can
- * interleave, so a run is deterministic.
+ * The world processes one event at a time, either a timer or a frame that the network releases. An
+ * event that may have settled a promise calls `requestFlush`, and the world then lets all promise
+ * callbacks run before the next event. No other work on the thread can interleave, so a run is
+ * deterministic.
  *
  * The first invariant violation passed to `report` stops the loop.
  */

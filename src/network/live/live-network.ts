@@ -1,10 +1,10 @@
 /**
  * Network fault injection for a running cluster, as seen from the application's thread.
  *
- * Frames (messages) on a healthy link go straight to their destination. Frames on a link with a
- * fault pass through the cluster's single `Router`, which drops, delays or holds them.
- * `LiveNetwork` forwards fault changes to that router, decides which thread it runs in, and moves
- * it between threads together with its faults and waiting frames:
+ * Frames on a healthy link go straight to their destination. Frames on a link with a fault pass
+ * through the cluster's single `Router`, which drops, delays or holds them. `LiveNetwork` forwards
+ * fault changes to that router, decides which thread it runs in, and moves it between threads
+ * together with its faults and waiting frames:
  *
  *                         a rule exists, and no application callback is needed
  *     application thread ─────────────────────────────────────────────────────▶ router thread

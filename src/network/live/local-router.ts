@@ -1,6 +1,6 @@
 /**
- * Runs the `Router`, which applies injected network faults to frames (messages in transit), in the
- * application's thread. `router-thread.ts` is the alternative that uses a dedicated thread.
+ * Runs the `Router`, which applies injected network faults to frames, in the application's thread.
+ * `router-thread.ts` is the alternative that uses a dedicated thread.
  *
  * The router has neither a timer nor a loop. This class registers it with the message loop of the
  * supervisor (which manages the nodes from that thread), so that the router runs when frames

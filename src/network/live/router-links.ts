@@ -1,7 +1,7 @@
 /**
  * The shared-memory links used by the `Router`, which applies injected network faults. A link is a
- * pair of ring buffers that carries frames (messages) from one actor to another, and an actor is a
- * node, a client or the router itself. There are three kinds of link here:
+ * pair of ring buffers that carries frames from one actor to another, and an actor is a node, a
+ * client or the router itself. There are three kinds of link here:
  *
  * - Links from the endpoints (nodes and clients) to the router, which feed its mailbox.
  * - Links from the router to each endpoint, on which it forwards frames.

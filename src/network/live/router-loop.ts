@@ -1,7 +1,7 @@
 /**
- * The main loop of the router thread, which applies injected network faults to frames (messages in
- * transit). The router has its own thread so that a busy application cannot delay the frames.
- * `router-thread.ts` controls this thread from the application's side.
+ * The main loop of the router thread, which applies injected network faults to frames. The router
+ * has its own thread so that a busy application cannot delay the frames. `router-thread.ts`
+ * controls this thread from the application's side.
  *
  * The loop routes frames, executes calls from the application's thread, and sleeps until the next
  * frame is due. A call and its result travel over a `MessagePort`, and a `phase` word in shared

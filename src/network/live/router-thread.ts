@@ -1,7 +1,6 @@
 /**
- * Starts and controls the router thread, which applies injected network faults to frames (messages
- * in transit). This is the application's side; `router-loop.ts` is the code that runs in the
- * thread.
+ * Starts and controls the router thread, which applies injected network faults to frames. This is
+ * the application's side; `router-loop.ts` is the code that runs in the thread.
  *
  * A fault must be in effect by the time the method that installs it returns, so starting the thread
  * and each call to it block the caller in `Atomics.wait`. The router thread never waits for its

@@ -1,8 +1,8 @@
 /**
  * The router applies injected network faults to the traffic of a running cluster. It reads frames
- * (messages) from its mailbox, submits each to the deterministic `Network` model, and forwards it
- * to its destination when it is due. The router has no timer and can run in any thread: a
- * `RouterHost` calls `turn` when frames arrive or `dueMs` is reached.
+ * from its mailbox, submits each to the deterministic `Network` model, and forwards it to its
+ * destination when it is due. The router has no timer and can run in any thread: a `RouterHost`
+ * calls `turn` when frames arrive or `dueMs` is reached.
  *
  * The router also controls the mode of every link. A healthy link is *express*: its frames go
  * straight to the destination. A link affected by a rule or a partition is *routed*: its frames

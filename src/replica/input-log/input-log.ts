@@ -63,8 +63,8 @@ export type LoggedCall =
     };
 
 /**
- * One character for each attempt to send a frame (a binary message): `.` sent, `f` link full, `d`
- * receiver dead, `t` frame too large, `u` receiver unknown.
+ * One character for each attempt to send a frame: `.` sent, `f` link full, `d` receiver dead, `t`
+ * frame too large, `u` receiver unknown.
  */
 export type SendAttempts = string;
 

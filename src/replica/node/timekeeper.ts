@@ -1,7 +1,7 @@
 /**
  * Drives a node's `Replica`, which has no timers of its own, from a clock. `Timekeeper` converts
  * elapsed time into Raft ticks, runs each loop iteration, and computes when the node must wake up
- * even if no frame (message) arrives. Real threads and the simulator both use this class.
+ * even if no frame arrives. Real threads and the simulator both use this class.
  *
  * `Timekeeper` also decides when the node may be quiescent, which means sleeping without a timer.
  * That requires that the Raft core has no timer running, and that no client is waiting for the

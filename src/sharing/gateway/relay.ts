@@ -1,7 +1,6 @@
 /**
- * Forwards frames (binary messages) from clients in other processes to the Raft nodes, and routes
- * the responses back. This code runs in the gateway, the socket server to which those clients
- * connect.
+ * Forwards frames from clients in other processes to the Raft nodes, and routes the responses back.
+ * This code runs in the gateway, the socket server to which those clients connect.
  *
  * To a node, the gateway is a single client, so the relay multiplexes like a NAT. Each request gets
  * a new correlation id, and each _topic_ (the number that identifies a client's stream of watch

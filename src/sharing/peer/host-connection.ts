@@ -1,9 +1,9 @@
 /**
  * A client's socket connection to the host, the process that runs a shared store's nodes. The
  * server at the other end is called the gateway. `open` connects, and `handshake` checks that the
- * two sides are compatible. After that, the connection carries frames (binary messages) to and from
- * the nodes, and notices (JSON messages) to and from the gateway itself. Incoming frames are
- * buffered until `drain`.
+ * two sides are compatible. After that, the connection carries frames to and from the nodes, and
+ * notices (JSON messages) to and from the gateway itself. Incoming frames are buffered until
+ * `drain`.
  */
 
 import { isRaftError, unpackError } from '../../base/errors.ts';

@@ -8,7 +8,7 @@
  * application keeps the same store object throughout. `Peer` ties these parts together:
  *
  * - `HostSearch` connects to the host, or opens the cluster in this process.
- * - `RoamingActor` routes the store client's frames (binary messages) over the socket, or directly
+ * - `RoamingActor` routes the store client's frames over the socket, or directly
  *   to the nodes if they are local.
  * - `LivenessSocket` shows a new host that this process is still alive, so that its leases survive
  *   a failover.

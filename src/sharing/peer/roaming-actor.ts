@@ -1,8 +1,8 @@
 /**
  * The transport under the client of a shared store, whose cluster can move from one process to
  * another. It implements the same `ClientActor` interface as an in-process actor, so the ordinary
- * client works unchanged. Frames (binary messages) go over the socket to the host process, or
- * through the nodes' ring buffers if the cluster runs in this process.
+ * client works unchanged. Frames go over the socket to the host process, or through the nodes' ring
+ * buffers if the cluster runs in this process.
  *
  * To the client, a host failover looks like a restart of all nodes: they go down, and come back
  * with higher incarnation numbers, which distinguish a node's runs. The client therefore resends

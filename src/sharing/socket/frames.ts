@@ -1,9 +1,9 @@
 /**
  * The framing on the socket between a client process and a cluster's gateway, the server through
- * which other processes reach the nodes. `FrameReader` splits the byte stream into frames
- * (messages), and `FrameWriter` batches frames into socket writes. A frame's body is either a
- * binary message between the client and a node (`protocol/frames.ts`), or a JSON message to or from
- * the gateway itself (`notices.ts`). All numbers are little endian.
+ * which other processes reach the nodes. `FrameReader` splits the byte stream into frames, and
+ * `FrameWriter` batches frames into socket writes. A frame's body is either a binary message
+ * between the client and a node (`protocol/frames.ts`), or a JSON message to or from the gateway
+ * itself (`notices.ts`). All numbers are little endian.
  *
  *     0            4      6       8                12            16
  *     | body bytes | kind | actor | correlation id | incarnation | body …

@@ -1,6 +1,6 @@
 /**
  * Tests that a node rejects malformed client requests before they reach the log or the state
- * machine. A request is one frame (message) that should contain exactly one batch of commands.
+ * machine. A request is one frame that should contain exactly one batch of commands.
  */
 import test from 'ava';
 import { batchField, batchHeaderBytes } from '../../../src/protocol/command.ts';

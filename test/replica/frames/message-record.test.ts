@@ -1,7 +1,7 @@
 /**
- * Tests the conversion between the binary frames (messages) that nodes exchange and readable JSON
- * records. The records use the message names of chistributed, a simulator for a university course
- * (see docs/chistributed.md), in which a forwarded write is a `redirectSet`.
+ * Tests the conversion between the binary frames that nodes exchange and readable JSON records. The
+ * records use the message names of chistributed, a simulator for a university course (see
+ * docs/chistributed.md), in which a forwarded write is a `redirectSet`.
  */
 import test from 'ava';
 import type { Frame } from '../../../src/actor/mailbox/mailbox.ts';

@@ -1,10 +1,9 @@
 /**
  * A background task of the socket.io adapter that keeps its messages from filling the store.
  *
- * A server keeps the _frames_ (batches of messages) that it has written until all other servers
- * have read them. This task polls the store's free space and tells the `Writer` how many bytes it
- * may keep. Old frames are therefore deleted as the application's data grows, even if their server
- * sends nothing more.
+ * A server keeps the frames that it has written until all other servers have read them. This task
+ * polls the store's free space and tells the `Writer` how many bytes it may keep. Old frames are
+ * therefore deleted as the application's data grows, even if their server sends nothing more.
  */
 
 import { sleep, systemClock } from '../../../base/time/clock.ts';

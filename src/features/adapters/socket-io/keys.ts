@@ -1,7 +1,7 @@
 /**
  * Builds and parses the store keys through which the socket.io adapter's servers communicate. The
  * layout is a stored format (docs/internals/formats.md). A server's _presence key_ shows that it is
- * alive, and a _frame_ is a key that carries its messages to the other servers.
+ * alive, and its frames (`frames.ts`) carry its messages to the other servers.
  *
  *     socket.io/NAMESPACE/v1/server/ID         a server's presence key, attached to its lease
  *     socket.io/NAMESPACE/v1/frame/ID/SERIAL   a frame: a batch of its messages, with a TTL

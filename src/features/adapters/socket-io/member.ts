@@ -2,7 +2,7 @@
  * Represents one socket.io server in the group of servers that communicate through a store.
  *
  * A `Member` sends the server's messages through a `Writer`, which stores them in batches called
- * _frames_. It receives every server's messages, including its own, through a `Reader`, and routes
+ * frames. It receives every server's messages, including its own, through a `Reader`, and routes
  * them to the adapter of the right socket.io namespace or to a pending `Request`. It also starts
  * the background tasks, and manages joining and graceful shutdown.
  *

@@ -1,9 +1,8 @@
 /**
  * A background task of the socket.io adapter that cleans up after servers that have gone.
  *
- * Each server normally deletes its own _frames_, the store keys that carry its messages. If a
- * server exits or dies first, this task deletes its frames once all remaining servers have read
- * them.
+ * Each server normally deletes its own frames. If a server exits or dies first, this task deletes
+ * its frames once all remaining servers have read them.
  */
 import { sleep, systemClock } from '../../../base/time/clock.ts';
 import type { OpenedStore } from '../namespace.ts';

@@ -2,8 +2,8 @@
  * A background task of the socket.io adapter that maintains this server's _presence key_.
  *
  * The key tells the other servers to wait for this server's responses. Its value acknowledges how
- * far this server has read, so that the others can delete their _frames_ (the keys that carry their
- * messages). The task rewrites the key after reading new frames, and whenever the key is missing.
+ * far this server has read, so that the others can delete their frames. The task rewrites the key
+ * after reading new frames, and whenever the key is missing.
  *
  * If the server dies, the key expires with its lease. If the server hangs, another server deletes
  * the key (`watchdog.ts`).

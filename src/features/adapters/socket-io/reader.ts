@@ -2,10 +2,10 @@
  * The receiving side of the socket.io adapter. It follows the store keys of all servers, including
  * its own, and delivers each message once and in order.
  *
- * Each server writes its messages as numbered keys called _frames_, and has a presence key that
- * says how far it has read. The reader gets both from a store watch. If the store has compacted the
- * history that the watch needs, the reader scans the frames that still exist instead. Serial
- * numbers reveal duplicate frames, which are skipped, and missing ones, which are reported.
+ * Each server writes its messages as numbered frames, and has a presence key that says how far it
+ * has read. The reader gets both from a store watch. If the store has compacted the history that
+ * the watch needs, the reader scans the frames that still exist instead. Serial numbers reveal
+ * duplicate frames, which are skipped, and missing ones, which are reported.
  */
 
 import { isRaftError } from '../../../base/errors.ts';

@@ -2,12 +2,11 @@
  * A background task of the socket.io adapter that excludes servers that hang. A hung server keeps
  * its lease because its process is alive, so the others would keep waiting for its responses.
  *
- * Servers send messages in store keys called _frames_, and acknowledge every frame by rewriting
- * their _presence key_, the key that makes them a member of the group. While a server is behind,
- * the watchdog sends pings, which are frames without a message. If the server acknowledges none of
- * them, the watchdog deletes that server's presence key. The server writes the key again when it
- * recovers. Idle servers have nothing to acknowledge, so they cause no writes and the store can
- * sleep.
+ * Servers send messages in frames, and acknowledge every frame by rewriting their _presence key_,
+ * the key that makes them a member of the group. While a server is behind, the watchdog sends
+ * pings, which are frames without a message. If the server acknowledges none of them, the watchdog
+ * deletes that server's presence key. The server writes the key again when it recovers. Idle
+ * servers have nothing to acknowledge, so they cause no writes and the store can sleep.
  *
  * The delay is counted in ticks, and each tick waits for its ping to be written. A server is
  * therefore not blamed for time during which this server or the store was stalled.

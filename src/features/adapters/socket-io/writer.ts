@@ -1,6 +1,6 @@
 /**
- * The sending side of the socket.io adapter. It packs a server's outgoing messages into _frames_,
- * and writes each frame to the store under a key with the next serial number.
+ * The sending side of the socket.io adapter. It packs a server's outgoing messages into frames, and
+ * writes each frame to the store under a key with the next serial number.
  *
  * One frame is in flight at a time, and is retried until the store confirms it, which preserves the
  * order. If the outcome of an attempt was unknown, readers may see the frame twice, with the same

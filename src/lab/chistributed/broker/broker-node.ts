@@ -220,7 +220,7 @@ export class BrokerNode implements Disposable {
     return replica;
   }
 
-  /** Routes a frame (binary message) from the replica to the local client or to a peer. */
+  /** Routes a frame from the replica to the local client or to a peer. */
   #deliver(frame: SentFrame): void {
     if (frame.destination === this.#clientActor) {
       this.#client.receive(frame);

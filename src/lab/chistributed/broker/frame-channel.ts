@@ -1,9 +1,9 @@
 /**
- * A `Channel` that passes each frame (binary message) to a callback as soon as the replica has
- * written it. A replica (the Raft logic and store of one node) normally writes frames to ring
- * buffers in shared memory. Under chistributed, a course simulator, each node is a separate
- * process, and a central broker relays the messages. `BrokerNode` therefore uses this class to
- * forward each frame to the broker or to the node's own client.
+ * A `Channel` that passes each frame to a callback as soon as the replica has written it. A replica
+ * (the Raft logic and store of one node) normally writes frames to ring buffers in shared memory.
+ * Under chistributed, a course simulator, each node is a separate process, and a central broker
+ * relays the messages. `BrokerNode` therefore uses this class to forward each frame to the broker
+ * or to the node's own client.
  */
 import type { Lane, Refusal } from '../../../actor/mailbox/link.ts';
 import type { Frame } from '../../../actor/mailbox/mailbox.ts';

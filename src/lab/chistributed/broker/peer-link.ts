@@ -1,7 +1,6 @@
 /**
- * Converts between the binary messages (_frames_) that balsa's nodes exchange and the JSON messages
- * of chistributed, a course simulator whose central process (the _broker_) relays all messages
- * between nodes.
+ * Converts between the frames that balsa's nodes exchange and the JSON messages of chistributed, a
+ * course simulator whose central process (the _broker_) relays all messages between nodes.
  *
  *     {"type": "preVote", "destination": "node-2", "source": "node-1", "term": 3, …, "frame": "…"}
  *

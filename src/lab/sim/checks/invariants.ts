@@ -25,9 +25,7 @@ interface LastTurn {
   currentTerm: number;
   commitIndex: number;
   lastApplied: number;
-  /**
-   * The number of frames (messages) that the node had read when it was last checked as a leader.
-   */
+  /** The number of frames that the node had read when it was last checked as a leader. */
   frames: number;
   /** The node's key-value records. Restoring a snapshot replaces this object. */
   records: Records | undefined;
