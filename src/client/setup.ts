@@ -7,7 +7,6 @@
 
 import type { CallBudget } from '../api/call-budget.ts';
 import type { EngineOptions } from '../api/client-state.ts';
-import type { CodecName } from '../api/codec.ts';
 import type { MemberTable } from '../base/memory/member-table.ts';
 import type { SizeBoard } from '../base/memory/size-board.ts';
 import type { Refable } from '../base/runtime/keep-alive.ts';
@@ -34,8 +33,6 @@ export interface PeerSetup {
   readonly hasHost: () => boolean;
   /** Returns the data format version of the release that the nodes run. It never decreases. */
   readonly hostFormat: () => number;
-  /** The store's codec. The client's own differs if it passes on encoded values, as the CLI does. */
-  readonly hostCodec?: CodecName;
   /**
    * Calls back with a revision that precedes every change started after this call. 0 is always a
    * valid result.

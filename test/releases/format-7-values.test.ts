@@ -1,8 +1,7 @@
 /**
- * Tests compatibility with data format 7, which release 0.7.0 uses. A stored value begins with a
- * tag that names its encoding, and format 8 added new tags. A value with such a tag must never
- * reach a shared store's host that still uses format 7, and the new tags must not change how a
- * format 7 log is replayed.
+ * Tests compatibility with data format 7, which release 0.7.0 wrote. A stored value begins with a
+ * tag that names its encoding, and format 8 added new tags. They must change neither the stored form
+ * of balsa's own records nor how a format 7 log is replayed.
  */
 
 import test from 'ava';
@@ -13,12 +12,10 @@ import { itemOf } from '../../src/features/adapters/unstorage/items.ts';
 import { openCache } from '../../src/features/cache/index.ts';
 import { openQueue } from '../../src/features/queue/index.ts';
 import { onceRange, openStore } from '../../src/index.ts';
-import { lastOpOf, op } from '../../src/protocol/command.ts';
 import { isFormat8Tag } from '../../src/protocol/encoding/tags.ts';
 import { recordIn } from '../../src/protocol/once-record.ts';
 import { MachineHost } from '../../src/state-machine/machine-host.ts';
 import { StateMachine } from '../../src/state-machine/state-machine.ts';
-import { ready } from '../client/conversation.ts';
 import { apply, clock, set } from '../protocol/batches.ts';
 import { allEntries } from '../support/whole-store.ts';
 
@@ -45,38 +42,6 @@ test('the internal records of the cache, queue, adapters and idempotency keys us
   }
   t.false(isNew(frameToValue(bytes, 'balsa')));
   t.false(isNew(itemOf({ value: bytes, ttlMs: Infinity })));
-});
-
-// A new command needs a check in the client, like that of values in `client/batches/host-values.ts`.
-test('a format 7 host supports every command that a client can send', (t) => {
-  t.is(lastOpOf(7), Math.max(...Object.values(op)));
-});
-
-test('a value with a format 8 tag is rejected for a format 7 host, while other calls in the batch succeed', async (t) => {
-  await using cluster = await ready({ hostFormat: () => 7 });
-  const { client } = cluster;
-  const codeOf = (call: Promise<unknown>) =>
-    call.then(
-      () => 'done',
-      ({ code }) => code,
-    );
-  const calls = [
-    client.set('a', plain),
-    client.set('b', { bytes }),
-    client.cas('b', undefined, bytes),
-    client
-      .atomic()
-      .set('c', 1)
-      .set('b', Object.assign(new Error('x'), { code: 'E' }))
-      .commit(),
-    client.cas('a', bytes, 'swapped'),
-  ].map(codeOf);
-  await cluster.settle();
-  const reading = client.getMany(['a', 'b', 'c']);
-  await cluster.settle();
-
-  t.deepEqual(await Promise.all(calls), ['done', ...Array(3).fill('RAFT_WRONG_MACHINE'), 'done']);
-  t.deepEqual(await reading, ['swapped', undefined, undefined]);
 });
 
 test('format 7 log entries replay with the results that they had in that release', (t) => {

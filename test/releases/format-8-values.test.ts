@@ -6,7 +6,7 @@
 import test from 'ava';
 import { createCluster } from '../../src/index.ts';
 import { BatchReader } from '../../src/protocol/batch-reader.ts';
-import { anyRevision, op } from '../../src/protocol/command.ts';
+import { anyRevision, lastOpOf, op } from '../../src/protocol/command.ts';
 import { ready } from '../client/conversation.ts';
 import { responseTo, resultMachine, unpack } from './fixtures/stored.ts';
 
@@ -37,6 +37,11 @@ test('a node that replays a result that 0.8.0 rejected does not count as diverge
   t.is((await cluster.metrics()).divergedNodes, 0);
   t.regex(await responseTo(cluster, 'private'), /private fields|currency: 'EUR'/);
   t.deepEqual(await cluster.query('list'), ['private']);
+});
+
+// A new command needs a check in the client, like that of values in `client/batches/host-values.ts`.
+test('a format 8 host supports every command that a client can send', (t) => {
+  t.is(lastOpOf(8), Math.max(...Object.values(op)));
 });
 
 test('a command with a URL or a Temporal value is never sent to a format 8 host, whose nodes would stop', async (t) => {

@@ -179,7 +179,7 @@ test.serial('the release check runs every kind of check once, with fewer seeds',
     ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4', 'knip'],
     ...['managers.ts', 'npm cit', 'npm start'],
     ...['arm64', 'bun', 'deno', 'node', 'wine'].map((name) => `platforms/run.ts ${name}`),
-    ...['releases/run.ts f4595cf', 'test:slow', 'tests/run.ts d097711'],
+    ...['releases/run.ts d097711', 'test:slow', 'tests/run.ts d097711'],
   ]);
 });
 

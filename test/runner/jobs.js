@@ -10,17 +10,15 @@ export const everyRun = ['quick', 'slow', 'checks', 'programs', 'seeds', 'mutant
 /** These jobs are only samples of the long jobs, so the release check omits them. */
 export const samples = ['seeds', 'mutants'];
 
-/** The commit of 0.8.0. Its tests must still pass. */
+/** The commit of 0.8.0. Its tests must still pass, and its processes can share a store with ours. */
 const previousRelease = 'd097711';
-/** The commit of 0.7.0, whose processes can share a store with ours. */
-const peerRelease = 'f4595cf';
 
 /** These jobs are in no part, because they use an emulator, or build balsa again. */
 export const releaseOnly = [
   'managers',
   'platforms:wine',
   'platforms:arm64',
-  `mixed:${peerRelease}`,
+  `mixed:${previousRelease}`,
 ];
 
 /** A change that touches these tests can break those of the last release. */

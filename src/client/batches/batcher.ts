@@ -31,7 +31,7 @@ import {
   type Resolve,
   unstamped,
 } from './batch.ts';
-import { checkHostValue, isBeforeFormat9 } from './host-values.ts';
+import { checkForFormat8Host, isBeforeFormat9 } from './host-values.ts';
 import type { Requests } from './requests.ts';
 
 /**
@@ -131,9 +131,9 @@ export class Batcher {
     this.#moveBytesMax = Math.max(moveBytesMax, requests.limits.valueBytesMax);
     this.#start = options.isRead ? readHeaderBytes : 0;
     this.#bodyBytesMax = this.#start + batchBytesMax;
-    this.#writer = new BatchWriter(requests.limits, (code, value) =>
-      checkHostValue(code, value, { codec: requests.hostCodec, format: requests.hostFormat() }),
-    );
+    this.#writer = new BatchWriter(requests.limits, (code, value) => {
+      if (isBeforeFormat9(requests)) checkForFormat8Host(code, value);
+    });
   }
 
   /**

@@ -1,10 +1,10 @@
 /**
- * Stops the client from sending values that the host of a shared store does not support. The _host_
- * is the process that runs the nodes. During a rolling upgrade it may run an earlier release, whose
- * data format lacks some of the current value types.
+ * Stops the client from sending what the host of a shared store does not support. The _host_ is the
+ * process that runs the nodes. During a rolling upgrade it may run 0.8.0, whose data format 8 lacks
+ * some of the current value types and command arguments.
  */
 import { RaftError, tryOrUndefined } from '../../base/errors.ts';
-import { type CodecName, codecs } from '../../protocol/codecs.ts';
+import { codecs } from '../../protocol/codecs.ts';
 import { op } from '../../protocol/command.ts';
 import { type EncodingRules, format8Rules, userRules } from '../../protocol/encoding/rules.ts';
 import { valueByteLength } from '../../protocol/value.ts';
@@ -18,28 +18,15 @@ export function isBeforeFormat9({ hostFormat }: { readonly hostFormat: () => num
 }
 
 /**
- * Throws if the host cannot handle a command whose encoded value begins with a tag that data format
- * 7 lacks. The nodes of such a host would stop at a state machine command that they cannot decode.
- * A format 7 host would also compare the value wrongly in a `cas`.
+ * Throws if a format 8 host cannot decode the value of a state machine's command or query. Its nodes
+ * would stop at such a command. The value of a key is safe, because the nodes store only its bytes.
  */
-export function checkHostValue(
-  code: number,
-  encoded: Uint8Array,
-  host: { readonly codec: CodecName; readonly format: number },
-): void {
-  if (host.format >= userRules.format) return;
+export function checkForFormat8Host(code: number, encoded: Uint8Array): void {
   const isForMachine = code === op.command || code === op.query;
-  const isStored = code === op.set || code === op.update || code === op.cas;
-  const isUnsupported =
-    host.format === format8Rules.format
-      ? isForMachine && hasFormat9Type(encoded)
-      : isForMachine || (isStored && host.codec === 'balsa');
-  if (!isUnsupported) return;
-  const types = host.format === format8Rules.format ? '' : 'a Buffer, an error with fields, ';
+  if (!isForMachine || !hasFormat9Type(encoded)) return;
   const message =
-    'The process that hosts the store runs an older balsa release, which does not support ' +
-    `${types}a URL or a Temporal value in this call. Upgrade that process, or pass a string, a ` +
-    'Uint8Array or a plain object instead.';
+    'The process that hosts the store runs an older balsa release, which does not support a URL ' +
+    'or a Temporal value in this call. Upgrade that process, or pass a string instead.';
   throw new RaftError('RAFT_WRONG_MACHINE', message, { details: { outcome: 'rejected' } });
 }
 

@@ -58,7 +58,6 @@ export class Requests {
    * support. In a store shared between processes, they may run an earlier release than this client.
    */
   readonly hostFormat: () => number;
-  readonly hostCodec: CodecName;
   /**
    * The name under which the nodes record this client's leases and sessions, so that they can be
    * removed when its thread exits.
@@ -107,7 +106,6 @@ export class Requests {
     this.hostFormat = peer?.hostFormat ?? (() => currentRules);
     this.#isShared = peer !== undefined;
     this.limits = resolveClientOptions(options);
-    this.hostCodec = peer?.hostCodec ?? this.limits.codec;
     this.clock = clock;
     this.routing = new Routing(members, actor.space, (node) => actor.link(node) !== undefined);
     this.#actor = actor;

@@ -247,8 +247,8 @@ function settle(
 export function mismatchedEntry({ bytes }: DecodedResponse, codec: Codec): StoreEntry | undefined {
   const [entry] = entriesOf(bytes, codec);
   if (entry === undefined || entry.value !== undefined) return entry;
-  // The node omitted the value. A host that runs 0.7.0 or earlier does that when many conditions on
-  // large values fail in one batch.
+  // The node omitted the value. Under the rules of data format 7 it did that when many conditions on
+  // large values failed in one batch, and a named session may still hold such a response.
   const message =
     `The key '${entry.key}' was not changed because the write's condition failed, and its current ` +
     'value did not fit into the response. Make fewer concurrent calls.';

@@ -99,7 +99,7 @@ export function rulesKeyOf(name: string): string {
 
 /**
  * The key of a copy of `starts`, which keeps the rate limit in effect across a `clear`. Workers
- * that run 0.7.0 use both keys, so the two cannot be merged.
+ * that run 0.8.0 use both keys, so the two cannot be merged.
  */
 export function startsCopyKeyOf(name: string): string {
   return `balsa-queue/starts/${name}`;

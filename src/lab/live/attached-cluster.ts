@@ -334,14 +334,9 @@ export class AttachedCluster implements LiveCluster, AsyncDisposable {
   }
 
   async #undo(): Promise<void> {
-    try {
-      const limit = { timeoutMs: pollMsMax, signal: this.#ending.signal };
-      await callGateway(this.#attached, ['undo'], limit);
-    } catch (error) {
-      // A host on 0.7.0 lacks this call, but undoes the faults when the connection closes. The
-      // polling loop then reconnects. A host that is merely slow still handles the call.
-      if (isRaftError(error, 'RAFT_INVALID_OPTION')) await this.#detach();
-    }
+    const limit = { timeoutMs: pollMsMax, signal: this.#ending.signal };
+    // A slow host still handles the call, and a host undoes the faults of a connection that closes.
+    await callGateway(this.#attached, ['undo'], limit).catch(() => undefined);
   }
 
   async #order(order: FaultOrder): Promise<OrderOutcome> {

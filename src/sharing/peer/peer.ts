@@ -150,14 +150,7 @@ export class Peer<Store extends EmbeddedClient> implements PeerView {
     const hostFormat = (): number => this.#hostFormat;
     const { findRevision } = this.calls;
     const storeId = system.files.idOf(plan.directory.folder.path);
-    const peer = {
-      owner,
-      reader,
-      findRevision,
-      hasHost,
-      hostFormat,
-      hostCodec: codec,
-    };
+    const peer = { owner, reader, findRevision, hasHost, hostFormat };
     const leave = (): Promise<void> => this.#leave();
     const setup = { actor, members, failures, options, machines, peer, storeId, leave };
     this.store = plan.createStore(

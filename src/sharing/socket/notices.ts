@@ -31,8 +31,8 @@ import type { HostRun, ProcessRun } from './presence.ts';
  * gateway.
  */
 export const protocolVersion = 6;
-/** The oldest protocol version that this release supports, which is that of 0.6.0 and 0.7.0. */
-export const oldestProtocol = 4;
+/** The oldest protocol version that this release supports, which is that of 0.8.0. */
+export const oldestProtocol = 5;
 
 /** The frame kind that marks a notice. */
 export const noticeKind = 256;
@@ -189,7 +189,7 @@ export function protocolFor({ protocol, newestProtocol = protocol }: Hello): num
  * host supports.
  */
 export function formatOfHost({ protocol }: Welcome): number {
-  // Protocol version 4 goes with data format 7, and the two numbers have increased together.
+  // Protocol version 5 goes with data format 8, and the two numbers have increased together.
   return protocol + 3;
 }
 
@@ -206,7 +206,7 @@ export function checkAgreement(
   if (!(host.protocol >= oldest && host.protocol <= newest)) {
     const message =
       newest < oldestProtocol
-        ? 'This process runs balsa 0.5.0 or earlier, which is too old for the process that hosts ' +
+        ? 'This process runs balsa 0.7.0 or earlier, which is too old for the process that hosts ' +
           'the store. Upgrade balsa in this process.'
         : `The process that hosts the store uses protocol version ${host.protocol}, but this ` +
           `process uses version ${newest}. Run the same balsa release in all processes.`;
@@ -233,9 +233,9 @@ export function explainRefusal(refusal: Error, { isOperator }: Hello): Error {
   const advice = isOperator
     ? "Use the balsa command of that process's release."
     : 'Stop all processes that use the store before you start this release, or upgrade them to ' +
-      '0.7.0 first.';
+      '0.8.0 first.';
   const message =
-    'The process that hosts the store runs balsa 0.5.0 or earlier, which is too old for this ' +
+    'The process that hosts the store runs balsa 0.7.0 or earlier, which is too old for this ' +
     `release. ${advice}`;
   return new RaftError('RAFT_WRONG_SERVER', message, { cause: refusal });
 }

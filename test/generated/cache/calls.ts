@@ -14,8 +14,6 @@ export interface Context {
   readonly canFill: boolean;
   readonly isFull: boolean;
   readonly hasHangingLoads: boolean;
-  /** Whether some processes run an earlier release, which has no Buffers inside values. */
-  readonly isMixed: boolean;
 }
 
 /** Describes a load function. Without `ms`, it returns synchronously. */
@@ -39,15 +37,14 @@ function textOf(dice: Dice, what: 'k' | 't', counts: readonly number[]): string 
 const key = (dice: Dice) => textOf(dice, 'k', [1, 2, 4, 4, 12, 60]);
 const tag = (dice: Dice) => textOf(dice, 't', [1, 2, 5]);
 
-function value(dice: Dice, { bytesMax, valueBytesMax, isSlow, isMixed }: Context): ValueSpec {
+function value(dice: Dice, { bytesMax, valueBytesMax, isSlow }: Context): ValueSpec {
   const lengthMax = isSlow ? 6_000 : 10 * valueBytesMax;
   const usual = [0, 10, 100, Math.min(bytesMax / 12, 3_000), Math.min(bytesMax / 6, 6_000)];
   const edges = [bytesMax / 4, bytesMax, valueBytesMax, valueBytesMax, 2.5 * valueBytesMax];
   const edge = dice.pick(edges) - dice.pick([0, 100, 200, 300]) * dice.next();
   const rate = dice.taste('large values', [0, 0.1, 0.4]) / (edge > 100_000 ? 10 : 1);
   const length = dice.chance(rate) && edge <= lengthMax ? edge : dice.pick(usual);
-  const drawn = dice.chance(0.4) ? 'text' : dice.pick(valueKinds);
-  const kind = isMixed && drawn === 'cloned' ? 'portable' : drawn;
+  const kind = dice.chance(0.4) ? 'text' : dice.pick(valueKinds);
   return { kind, serial: dice.serial(), length: Math.max(0, Math.floor(length)) };
 }
 

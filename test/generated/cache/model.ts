@@ -109,9 +109,9 @@ class Model {
       // The writes of one handle happen in the order of their calls.
       const isOrdered = made.call.handle === source.made.call.handle && !made.call.options?.tx;
       const isNext = isOrdered && made.call.serial > source.made.call.serial;
-      // That includes a write that has failed, except in earlier releases and across a crash.
+      // That includes a write that has failed, except across a crash.
       const { kind, code } = source.made.outcome ?? {};
-      const isSettled = kind === 'unknown' && code !== 'crashed' && !this.#facts.clients.isMixed;
+      const isSettled = kind === 'unknown' && code !== 'crashed';
       return beginMs > source.endMs || (isNext && (kind === 'ok' || isSettled));
     };
     const asked = read.call.options?.tags ?? [];

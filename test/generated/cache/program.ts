@@ -287,7 +287,6 @@ class CacheProgram implements Program {
       canFill: clients.storeBytesMax !== undefined,
       isFull: this.#isFull,
       hasHangingLoads: [...this.#loads].some(hangs),
-      isMixed: clients.isMixed ?? false,
     };
   }
 

@@ -26,15 +26,12 @@ const makers = {
   json: (serial, length) => ({ list: [1.5, null, { is: true }], text: text(serial, length) }),
   cloned: (serial, length) =>
     new Map([[new Date(serial), [-0, 7n, Buffer.of(1), text(serial, length)]]]),
-  // Replaces `cloned` when some clients run an earlier release.
-  portable: (serial, length) =>
-    new Map([[new Date(serial), [-0, 7n, Uint8Array.of(1), text(serial, length)]]]),
   number: (serial) => serial,
   falsy: (serial) => [null, false, 0, '', Number.NaN, Buffer.alloc(0)][serial % 6],
   undefined: () => undefined,
 };
 
-export const valueKinds = Object.keys(makers).filter((kind) => !/portable|undefined/.test(kind));
+export const valueKinds = Object.keys(makers).filter((kind) => kind !== 'undefined');
 
 export function valueFrom({ kind, serial, length }: ValueSpec): unknown {
   return makers[kind](serial, length);

@@ -4,7 +4,6 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Clients } from '../clients.ts';
 import { type History, lineOf, type Made, timesOf } from '../history.ts';
 import { messages } from '../messages.ts';
 import { valueBytesMax } from './calls.ts';
@@ -18,8 +17,6 @@ interface Applied {
 /** A tolerance, because the store rounds deadlines and the program rounds its times. */
 const slackMs = 20;
 
-type Releases = Pick<Clients, 'isMixed'>;
-
 const argumentOf = ({ call }: Made) => call.args[0];
 const onceOf = ({ call }: Made) => call.options.once;
 const ttlOf = (made: Made): number => onceOf(made).ttlMs ?? 86_400_000;
@@ -30,12 +27,7 @@ function keyOf(made: Made): string | undefined {
   return once?.session ? `serial ${once.serial}` : (once?.key ?? once);
 }
 
-export function verifyMachine(
-  history: History,
-  name: string,
-  rows: Applied['row'][],
-  releases: Releases = {},
-): void {
+export function verifyMachine(history: History, name: string, rows: Applied['row'][]): void {
   const calls = history.calls.filter(({ call }) => call.handle === name && call.options);
   const byId = new Map(calls.filter(isSubmit).map((made) => [argumentOf(made).id, made]));
   const applied = rows.map((row) => ({ row, made: byId.get(row.id) }));
@@ -50,7 +42,7 @@ export function verifyMachine(
     check(
       made,
       isSubmit(made)
-        ? (problemOfError(made, calls) ?? problemOfSubmit(made, applied, releases))
+        ? (problemOfError(made, calls) ?? problemOfSubmit(made, applied))
         : problemOfQuery(made, applied, calls),
     );
   }
@@ -71,15 +63,11 @@ function problemOfOrder(before: Made, made: Made): string | undefined {
     : undefined;
 }
 
-function problemOfSubmit(made: Made, applied: Applied[], releases: Releases): string | undefined {
-  const { isMixed } = releases;
-  // An earlier release compares only fingerprints.
-  const isRefused = (first: Made) =>
-    conflicts(made, first) && (!isMixed || haveFingerprints(made, first));
+function problemOfSubmit(made: Made, applied: Applied[]): string | undefined {
   const { kind, result, done, message, isRepeat = false } = made.outcome;
   const own = applied.find((one) => one.made === made);
   const firsts = applied.filter((one) => mayRepeat(made, one.made));
-  const sources = own ? [own] : firsts.filter((one) => !isRefused(one.made));
+  const sources = own ? [own] : firsts.filter((one) => !conflicts(made, one.made));
   if (own && (kind === 'rejected' || done === false)) return 'applied, although it was refused';
   if (
     messages.resultLost.test(message) &&

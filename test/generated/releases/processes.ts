@@ -28,8 +28,6 @@ class Process {
   /** Resolves to the exit code when all its output is read. */
   readonly closed: Promise<number | null>;
   errors = '';
-  /** Whether the process has been told to close its store. It is always killed afterwards. */
-  isClosing = false;
 
   constructor(checkout: string, options: object, onEvent: (event: Event) => void) {
     const args = [checkout, JSON.stringify(options)];
@@ -49,7 +47,6 @@ class Process {
   }
 
   perform(call: Call): Promise<Outcome> {
-    this.isClosing ||= call.method === 'close';
     return new Promise((resolve) => {
       const id = this.#responses.size;
       this.#responses.set(id, resolve);
@@ -151,11 +148,7 @@ export class Processes implements Clients, AsyncDisposable {
   #start(name: string): Process {
     const { dataDir, checkouts, seed, store } = this.#fleet;
     const options = { dataDir, shared: true, size: seed % 2 ? 1 : 3, requestTimeoutMs: 50_000 };
-    const isOlder = checkouts[name] !== checkouts[observer];
     const process = new Process(checkouts[name], { ...options, ...store }, (event) => {
-      // When its store is closed, a queue worker of 0.7.0 emits `close` without aborting a handler
-      // that has called `job.finish`. Such a worker counts as running until its process is killed.
-      if (isOlder && process.isClosing && event.type === 'close') return;
       this.#listeners?.onEvent(name, event);
     });
     this.#running.set(name, process);

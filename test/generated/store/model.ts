@@ -24,7 +24,6 @@ export interface Revision {
 /** Everything that the program has observed, apart from the calls. */
 export interface Facts {
   readonly isEtcd?: boolean;
-  readonly isMixed?: boolean;
   readonly revisions: readonly Revision[];
   /** For each lock and lease: the beginning of the round in which it has ended. */
   readonly endsMs: ReadonlyMap<string, number>;
@@ -76,11 +75,8 @@ export function storeModel(facts: Facts): Model<State> {
 }
 
 /** Whether a key must already have expired when the call began. */
-function isOverdue(facts: Facts, state: State, { call, outcome }: Made, key: string): boolean {
-  // The `peek` of an earlier release has a grace period.
-  const mayBeLate = call.method === 'peek' && facts.isMixed;
-  const latestMs = state.deadlines[key]?.[1] + (mayBeLate ? 500 : 0);
-  return outcome.beginMs > latestMs;
+function isOverdue(state: State, { outcome }: Made, key: string): boolean {
+  return outcome.beginMs > state.deadlines[key]?.[1];
 }
 
 /**
@@ -108,7 +104,7 @@ function fitsRead(facts: Facts, state: State, made: Made): boolean {
   const views = ({ keys }) => viewsOf(facts, state, made, keys);
   if (consistency === 'stale') return past.flatMap(views).some((keys) => fits({ keys }));
   return views(past.at(-1)).some((keys) => {
-    const onTime = [...keys].filter(([key]) => !isOverdue(facts, state, made, key));
+    const onTime = [...keys].filter(([key]) => !isOverdue(state, made, key));
     return fits({ keys }) && fits({ keys: new Map(onTime) });
   });
 }
@@ -157,7 +153,7 @@ function afterWrite(facts: Facts, state: State, made: Made, moment: Moment): Sta
     return [...locks, ...leases].some((one) => mayEnd(one, { ...facts, ...moment })) ? [state] : [];
   }
   const first = isUnsent(call) ? undefined : state.firsts[onceName(once)];
-  const repeats = first ? afterRepeat(facts, state, made, first) : [];
+  const repeats = first ? afterRepeat(state, made, first) : [];
   if (first?.keptUntilMs > moment.untilMs) return repeats;
   const notDone = outcome?.done === false ? [state] : [];
   if (outcome?.isRepeat || (locks.some(isLost) && outcome?.kind !== 'rejected'))
@@ -187,7 +183,7 @@ function fitsLaterRepeats(facts: Facts, state: State, name: string, { untilMs }:
     .filter(({ call }) => onceName(call.options.once) === name && !isUnsent(call))
     .filter(({ sentMs, outcome }) => (outcome.beginMs ?? sentMs) > untilMs)
     .filter(({ outcome }) => outcome.endMs < first.keptUntilMs)
-    .every((repeat) => afterRepeat(facts, state, repeat, first).length > 0);
+    .every((repeat) => afterRepeat(state, repeat, first).length > 0);
 }
 
 export function onceName(once): string | undefined {
@@ -237,15 +233,11 @@ function isRetry(call, { args, steps: first }: First): boolean {
   return isSameIn('outline') && (!isSameIn('checks') || isSameIn('values'));
 }
 
-function afterRepeat(facts: Facts, state: State, { call, outcome }: Made, first: First): State[] {
+function afterRepeat(state: State, { call, outcome }: Made, first: First): State[] {
   const { fingerprint, onRepeat } = call.options.once;
-  // An earlier release does not compare two atomic writes.
-  const isUncompared = facts.isMixed && call.method === 'atomic' && outcome?.kind === 'ok';
   const isEqual =
     first.method === call.method &&
-    (fingerprint && first.fingerprint
-      ? fingerprint === first.fingerprint
-      : isUncompared || isRetry(call, first));
+    (fingerprint && first.fingerprint ? fingerprint === first.fingerprint : isRetry(call, first));
   const expected = isEqual ? first.outcome : { code: 'RAFT_INVALID_OPTION' };
   if (outcome?.kind === 'unknown') return outcome.done === undefined ? [] : [state];
   if (outcome?.kind === 'ok' && onRepeat && !outcome.isRepeat) return [];

@@ -134,13 +134,13 @@ class StoreProgram implements Program {
 
   async verify(): Promise<void> {
     const { history, clients } = this.#run;
-    const { isEtcd, isMixed } = clients;
+    const { isEtcd } = clients;
     const untilMs = this.#ends.get(observer)?.roundMs ?? Infinity;
     const isRefused = ({ name, outcome }: Made) =>
       outcome?.kind === 'rejected' && clients.mayRefuse?.(name, outcome);
     const calls = history.calls.filter((made) => made.sentMs < untilMs && !isRefused(made));
     const endsMs = new Map([...this.#ends].map(([handle, { roundMs }]) => [handle, roundMs]));
-    const facts = { isEtcd, isMixed, revisions: this.#revisions, leases: this.#leases };
+    const facts = { isEtcd, revisions: this.#revisions, leases: this.#leases };
     const operations = operationsOf(calls, untilMs);
     const keyedWrites = operations
       .map(({ made }) => made)

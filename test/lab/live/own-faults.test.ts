@@ -4,10 +4,7 @@
  * it through the data directory's socket.
  */
 import test, { type ExecutionContext } from 'ava';
-import { optionError } from '../../../src/base/options/options.ts';
 import { attach } from '../../../src/cli/running-cluster.ts';
-import { openAsOperator } from '../../../src/cluster/shared/operator.ts';
-import { AttachedCluster } from '../../../src/lab/live/attached-cluster.ts';
 import { Broadcaster } from '../../../src/lab/live/broadcaster.ts';
 import { Controls } from '../../../src/lab/live/controls.ts';
 import type { Order } from '../../../src/lab/recording/live.ts';
@@ -157,26 +154,4 @@ test('each of two dashboards undoes only its own faults on the same node', async
   t.deepEqual([statusOf(one).state, cluster.faults.length], ['paused', 1]);
   await second.undo();
   t.deepEqual([statusOf(one).state, cluster.faults.length], ['running', 0]);
-});
-
-test('an attached dashboard undoes its faults even if the application runs 0.7.0, which lacks the undo request', async (t) => {
-  const dataDir = directoryOf(t);
-  await using cluster = await steadyCluster({ size: 3, threads: 0, dataDir });
-  const connect = async () => {
-    const operator = await openAsOperator(dataDir, { mayHost: false, timeoutMs: 60_000 });
-    const call: typeof operator.call = (method, ...rest) =>
-      method === 'undo'
-        ? Promise.reject(optionError('method', 'Unsupported call.'))
-        : operator.call(method, ...rest);
-    return { ...operator, call };
-  };
-  await using attached = await AttachedCluster.open(dataDir, await connect(), connect);
-  const faults = attached.operatorFaults();
-  const own = cluster.link({ delayMs: 1 });
-  await faults.carryOut({ kind: 'isolate', node: 'n2' });
-
-  await faults.undo();
-
-  await until(() => cluster.faults.length === 1 && attached.faults.length === 1);
-  t.deepEqual(cluster.faults, [own]);
 });

@@ -136,32 +136,32 @@ soak(
   },
 );
 
-test('a client from 0.5.0 or earlier is told to upgrade, while one from 0.6.0 or 0.7.0 is accepted', async (t) => {
+test('a client from 0.7.0 or earlier is told to upgrade, while one from 0.8.0 is accepted', async (t) => {
   const machine = machineOf(t, { size: 1 });
   await machine.open();
 
   // Releases 0.2.0 and 0.3.0 send no `newestProtocol`.
-  for (const newestProtocol of [undefined, 2, 3]) {
+  for (const newestProtocol of [undefined, 2, 3, 4]) {
     const { notices } = await greet(t, machine, { protocol: 1, newestProtocol });
     t.like(notices, [{ kind: 'refused', error: { code: 'RAFT_WRONG_SERVER' } }]);
     t.regex(
       notices[0].error.message,
-      /runs balsa 0\.5\.0 or earlier.* Upgrade balsa in this process/,
+      /runs balsa 0\.7\.0 or earlier.* Upgrade balsa in this process/,
     );
   }
-  const { notices } = await greet(t, machine, { protocol: 1, newestProtocol: 4 });
-  t.like(notices, [{ kind: 'welcome', protocol: 4 }]);
+  const { notices } = await greet(t, machine, { protocol: 4, newestProtocol: 5 });
+  t.like(notices, [{ kind: 'welcome', protocol: 5 }]);
 });
 
-test('an application or CLI command that a 0.5.0 or earlier host rejects gets an error with upgrade advice', async (t) => {
+test('an application or CLI command that a 0.7.0 or earlier host rejects gets an error with upgrade advice', async (t) => {
   const machine = machineOf(t, { size: 1 });
   await (await machine.open()).close();
   const folder = new SocketFolder([join(machine.dataDir, '.sockets')]);
   const application = () => machine.open();
   const command = () => openAsOperator(machine.dataDir);
   const hosts = [
-    [application, 3, {}, /runs balsa 0\.5\.0 or earlier.* Stop all processes .* 0\.7\.0 first/],
-    [command, 3, {}, /runs balsa 0\.5\.0 or earlier.* Use the balsa command of that process/],
+    [application, 4, {}, /runs balsa 0\.7\.0 or earlier.* Stop all processes .* 0\.8\.0 first/],
+    [command, 4, {}, /runs balsa 0\.7\.0 or earlier.* Use the balsa command of that process/],
     // A host that is too new explains the problem itself.
     [
       application,

@@ -131,20 +131,20 @@ test('a malformed notice is rejected, as is a handshake with an incompatible pro
       code: 'RAFT_WRONG_SERVER',
     });
   }
-  const host = { protocol: 4, clusterId: 'a', settings: { nodes: ['n1', 'n2'] } };
+  const host = { protocol: 5, clusterId: 'a', settings: { nodes: ['n1', 'n2'] } };
   const meet = (guest) => () => checkAgreement(host, { ...host, ...guest });
   t.notThrows(meet({ clusterId: undefined, settings: { nodes: ['n2', 'n1'] } }));
-  t.throws(meet({ protocol: 5 }), {
+  t.throws(meet({ protocol: 6 }), {
     code: 'RAFT_WRONG_SERVER',
-    message: /version 4, .* version 5/,
+    message: /version 5, .* version 6/,
   });
-  t.notThrows(meet({ newestProtocol: 5 }));
+  t.notThrows(meet({ newestProtocol: 6 }));
   t.deepEqual(
     [4, 5, 6, 7].map((newestProtocol) => protocolFor({ protocol: 1, newestProtocol })),
-    [4, 5, 6, 6],
+    [5, 5, 6, 6],
   );
-  t.deepEqual([{ protocol: 4 }, { protocol: protocolVersion }].map(formatOfHost), [
-    7,
+  t.deepEqual([{ protocol: 5 }, { protocol: protocolVersion }].map(formatOfHost), [
+    8,
     currentRules,
   ]);
   t.throws(meet({ clusterId: 'b' }), { code: 'RAFT_STORAGE_LOST' });

@@ -53,7 +53,7 @@ export interface MessageFields {
   readonly publicKey?: string;
   /** The sockets in the response to such a request. */
   readonly sealed?: Sealed;
-  /** The sockets in a response that is empty, or that comes from balsa 0.7.0 or earlier. */
+  /** An empty list, which a server without matching sockets sends in place of `sealed`. */
   readonly sockets?: unknown[];
   readonly clientCount?: number;
 }

@@ -69,13 +69,6 @@ test.serial(
   },
 );
 
-test.serial('an unencrypted response, as 0.7.0 sends, is accepted', async (t) => {
-  const { a } = await stage(t);
-  rewrite(t, MessageType.FETCH_SOCKETS_RESPONSE, () => ({ sockets: [{ id: 'old', rooms: [] }] }));
-
-  t.like(await a.io.in('red').fetchSockets(), [{ id: 'old' }]);
-});
-
 test.serial(
   'a corrupted response makes fetchSockets() fail with RAFT_VALUE_UNREADABLE',
   async (t) => {
