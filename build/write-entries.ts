@@ -26,19 +26,11 @@ function update<Json>(path: string, change: (json: Json) => void): void {
   }
 }
 
-update<{ exports: object; typesVersions: { '*': { worker: unknown } } }>(
-  'package.json',
-  (manifest) => {
-    // Such as `balsa/worker`, at which a program only points.
-    const plainFiles = Object.entries(manifest.exports).filter(([, to]) => typeof to === 'string');
-    manifest.exports = Object.fromEntries([...entries.map(exportOf), ...plainFiles]);
-    const types = entries
-      .filter(({ name }) => name !== 'index')
-      .map(({ name }) => [name, [`./lib/src/${name}.d.cts`]]);
-    const { worker } = manifest.typesVersions['*'];
-    manifest.typesVersions['*'] = { ...Object.fromEntries(types), worker };
-  },
-);
+update<{ exports: object }>('package.json', (manifest) => {
+  // Such as `balsa/worker`, at which a program only points.
+  const plainFiles = Object.entries(manifest.exports).filter(([, to]) => typeof to === 'string');
+  manifest.exports = Object.fromEntries([...entries.map(exportOf), ...plainFiles]);
+});
 
 update<{ compilerOptions: { paths: object } }>('tsconfig.json', ({ compilerOptions }) => {
   const paths = entries.map(({ specifier, module }) => [specifier, [`./src/${module}.ts`]]);

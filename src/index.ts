@@ -19,8 +19,6 @@ export type {
   Atomic,
   AtomicResult,
   BalsaAtomic,
-  BalsaStore,
-  BalsaTransaction,
   BasicStore,
   BasicTransaction,
   BreakLockOptions,

@@ -30,7 +30,7 @@ import { faultPlanOf } from './fault-steps.ts';
 import { type LatencyBounds, latencyBoundsOf } from './latency-model.ts';
 import { linksOf } from './links.ts';
 import { type CpuUse, Meter, type Traffic } from './meter.ts';
-import type { Modules } from './modules.ts';
+import type { ModuleUrls } from './modules.ts';
 import { hasNetwork, type Point } from './point.ts';
 import type { Testbed } from './testbed.ts';
 import { withTimeLimit } from './workload-checks.ts';
@@ -64,7 +64,8 @@ export interface Baseline
   readonly ratio: number;
 }
 
-export interface RunContext extends Context, Pick<Modules, 'urls'>, Pick<RunResult, 'machine'> {
+export interface RunContext extends Context, Pick<RunResult, 'machine'> {
+  readonly urls: ModuleUrls;
   /**
    * The first of the load ids that this run uses. A load id tells apart loads that write the same
    * keys, so no earlier run on this cluster may have used these ids.
@@ -138,7 +139,7 @@ export async function runPoint(
 /** Extracts the options of a point that describe the load of its clients. */
 export function loadOf(
   { outstanding, rate, valueBytes, keys, zipf = 0, readRatio, readMode, fault }: Point,
-  urls: Modules['urls'] = {},
+  urls: ModuleUrls = {},
 ): LoadSpec & Pick<Point, 'outstanding' | 'rate' | 'valueBytes' | 'readRatio'> {
   const isWeak = readMode === 'lease' || readMode === 'stale';
   return {

@@ -21,7 +21,7 @@ import type { Context, Result } from '../harness/benchmark.ts';
 import { measureRing, measureRoundTrip } from '../mailbox.ts';
 import { type AggregatedRuns, aggregateRuns } from './aggregated-runs.ts';
 import { requestTimeoutOf } from './cluster-options.ts';
-import { Modules } from './modules.ts';
+import { loadModules } from './modules.ts';
 import { type Bottleneck, bottleneckOf, notesOf } from './notes.ts';
 import { type Point, type PointOptions, pointOf } from './point.ts';
 import { checkPoints } from './point-checks.ts';
@@ -101,12 +101,11 @@ export class Sweep {
     // when it is imported.
     const hasSimulatedCode = first.virtualTime && first.workload !== undefined;
     const userCode = hasSimulatedCode ? await import('./virtual/user-code.ts') : undefined;
-    using modules = new Modules();
-    const load = (): Promise<void> => untilAborted(modules.load(first), context.signal);
-    await (userCode?.loadSeeded(context.seed, load) ?? load());
+    const load = () => untilAborted(loadModules(first), context.signal);
+    const urls = await (userCode?.loadSeeded(context.seed, load) ?? load());
     const shared = {
       ...context,
-      urls: modules.urls,
+      urls,
       machine: await measureMachine(first, context),
     };
     const plan = scheduleOf(points, this.#rounds);

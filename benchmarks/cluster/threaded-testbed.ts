@@ -20,7 +20,7 @@ import type { Context } from '../harness/benchmark.ts';
 import { Subject } from '../harness/subject.ts';
 import { clusterOptionsOf, resendIntervalOf } from './cluster-options.ts';
 import { linksOf } from './links.ts';
-import type { Modules } from './modules.ts';
+import type { ModuleUrls } from './modules.ts';
 import { hasNetwork, type Point } from './point.ts';
 import type { RunLoad, Testbed } from './testbed.ts';
 
@@ -32,7 +32,7 @@ interface Threads {
 
 export async function openThreadedTestbed(
   point: Point,
-  context: Context & Pick<Modules, 'urls'>,
+  context: Context & { readonly urls: ModuleUrls },
 ): Promise<Testbed> {
   const { clients } = point;
   const { machine, workload } = context.urls;

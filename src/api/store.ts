@@ -495,9 +495,3 @@ export interface LockedStore<V = Value>
    */
   readonly token: number;
 }
-
-/** @deprecated Use `Store`, which is the same type. */
-export type BalsaStore<V = Value> = Store<V>;
-
-/** @deprecated Use `Transaction`, which is the same type. */
-export type BalsaTransaction<V = Value> = Transaction<V>;

@@ -35,7 +35,5 @@ export function hashOf(bytes: Uint8Array): Buffer {
  * hashing.
  */
 export function hashTextOf(bytes: Uint8Array): string {
-  const { hash, createHash } = nodeCrypto();
-  // `hash` takes half the time. Older versions of Bun and Deno lack it.
-  return hash?.('sha256', bytes, 'binary') ?? createHash('sha256').update(bytes).digest('binary');
+  return nodeCrypto().hash('sha256', bytes, 'binary');
 }

@@ -83,7 +83,7 @@ test('every link to a type or method points to the heading with that name @slow'
     ),
   );
 
-  // A deprecated alias links to the type that replaces it.
+  // These names link to the heading of another type.
   const isAlias = (name = ''): boolean => ['CallOptions', 'LinkOptions'].includes(name);
   const wrong = links.filter(({ name, target }) => {
     const title = headings.get(target);

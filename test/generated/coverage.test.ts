@@ -64,9 +64,9 @@ const fields =
 
 test('the generated programs call every public method of a store, a queue, a cache and a state machine', (t) => {
   const types = [
-    'BalsaStore',
+    'Store',
     'BalsaAtomic',
-    'BalsaTransaction',
+    'Transaction',
     'Lock',
     'Lease',
     'Queue',

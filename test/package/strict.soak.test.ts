@@ -11,7 +11,7 @@ import { machinePrograms } from './machine-types.ts';
 import { emptyProject, link, type ProjectFiles, root, run } from './project.ts';
 
 const typed = `
-  import { type BalsaStore, connect, type RaftError, openStore, type Store } from 'balsa';
+  import { connect, type RaftError, openStore, type Store } from 'balsa';
   import { KeyvStore } from 'balsa/keyv';
   interface User { name: string }
   const store = await openStore<User>('./data', { retry: true });
@@ -41,7 +41,7 @@ const typed = `
   (await taking.commit({ reserveBytes: 0 })).moved[0]?.value.name.length;
   await using watch = store.watch('ann');
   for await (const { changes } of watch) changes[0]?.value?.name.length;
-  const plain: [Store, BalsaStore, Store<User>] = [store, store.unref(), await connect<User>()];
+  const plain: [Store, Store, Store<User>] = [store, store.unref(), await connect<User>()];
   new KeyvStore(store, { namespace: 'default' });
   const countUsers = (tx: import('balsa').Transaction) => tx.count({ prefix: 'user/' });
   (given: Store) => given.withLock('l', (locked) => locked.transaction(countUsers));
@@ -152,7 +152,7 @@ const given = `
   declare const ann: User, bob: User;
   type Mail = { to: string };
   declare const mails: import('balsa/queue').Queue<Mail>, order: { email: string };
-  declare const reports: import('balsa/queue').BalsaQueue<{ user: string }, string>;
+  declare const reports: import('balsa/queue').Queue<{ user: string }, string>;
   declare const job: import('balsa/queue').Job<{ user: string }>, user: string, isThrottled: boolean;
   declare const pages: import('balsa/cache').Cache<string>, url: string, product: object;
   declare function render(url: string): Promise<string>;

@@ -183,11 +183,12 @@ test('wrapped stores, cluster.port as a callback, and rarely used options compil
   );
 });
 
-// Only this version still resolves `--module commonjs` without the field `exports`.
 test.serial('the types work with TypeScript 5.9', async (t) => {
   t.timeout(600_000);
   const cwd = await installed(t, files);
   await addPackages(cwd, 'tools');
 
-  for (const words of settings) await t.notThrowsAsync(compile(cwd, cwd, words), words);
+  // In this version, `--module commonjs` implies a module resolution that ignores `exports`.
+  for (const words of settings.filter((words) => !words.includes('commonjs')))
+    await t.notThrowsAsync(compile(cwd, cwd, words), words);
 });

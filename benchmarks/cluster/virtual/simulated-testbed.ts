@@ -13,7 +13,7 @@ import { clientsInVirtualTime } from '../../../src/lab/load/clients.ts';
 import { importWorkload } from '../../../src/lab/load/custom-workload.ts';
 import { loadMachineFactory } from '../../../src/replica/node/machine-module.ts';
 import type { Context } from '../../harness/benchmark.ts';
-import type { Modules } from '../modules.ts';
+import type { ModuleUrls } from '../modules.ts';
 import { heartbeatOf, type Point } from '../point.ts';
 import type { Testbed } from '../testbed.ts';
 import { BenchWorld } from './bench-world.ts';
@@ -27,7 +27,7 @@ const yieldIntervalMs = 20;
 
 export async function openSimulatedTestbed(
   point: Point,
-  context: Context & Pick<Modules, 'urls'>,
+  context: Context & { readonly urls: ModuleUrls },
 ): Promise<Testbed> {
   const { urls } = context;
   const workload = urls.workload ? await importWorkload(urls.workload) : undefined;

@@ -38,13 +38,13 @@ const immediateMs = 0.05;
  * Calls `load` with a seeded `Math.random`, so that the top-level code of the user's modules is
  * deterministic too.
  */
-export async function loadSeeded(seed: number, load: () => Promise<void>): Promise<void> {
+export async function loadSeeded<T>(seed: number, load: () => Promise<T>): Promise<T> {
   const usual = Math.random;
   let prng: Prng | undefined = new Prng(seed).fork('modules');
   // A module may keep a reference to this function, so it must still work after loading.
   Math.random = () => prng?.next() ?? usual();
   try {
-    await load();
+    return await load();
   } finally {
     prng = undefined;
     Math.random = usual;

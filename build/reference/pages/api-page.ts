@@ -3,11 +3,10 @@ import { limitTables } from '../options/tables.ts';
 import type { Declaration } from '../types/model.ts';
 import {
   entriesOf,
-  isDeprecated,
   isOptions,
   type Layout,
-  leftovers,
   membersBelow,
+  otherTypes,
   type Page,
 } from './layout.ts';
 import { Links } from './links.ts';
@@ -63,7 +62,7 @@ function contentsLine(title: string, items: readonly Item[], links: Links): stri
   const named = items.filter(
     ({ declaration, member }) => member || ['function', 'class'].includes(declaration.kind),
   );
-  if (named.length === 0 || leftovers.includes(title)) return section;
+  if (named.length === 0 || title === otherTypes) return section;
   return `${section}: ${named.map((item) => links.item(item)).join(', ')}`;
 }
 
@@ -79,7 +78,7 @@ function declarationBody(declaration: Declaration, place: Place, writer: Writer)
   const fields = members.filter((member) => member.signature === undefined);
   const methods = members.filter((member) => member.signature !== undefined);
   return blocks(
-    type.length > 0 && !isDeprecated(declaration) ? `Type: ${writer.links.type(type)}` : '',
+    type.length > 0 ? `Type: ${writer.links.type(type)}` : '',
     described(declaration, writer),
     notesOn(declaration, place).join(' '),
     isOptions(declaration)
@@ -114,14 +113,11 @@ function functionBody({ name, signatures }: Declaration, writer: Writer): string
   );
 }
 
-function notesOn(declaration: Declaration, { page, layout: { library } }: Place): string[] {
-  const { name, key, typeParameters, disposal } = declaration;
-  const exports = [...(library.entries.get(page.entry)?.exports ?? [])];
-  const others = exports.filter(([alias, target]) => target === key && alias !== name);
+function notesOn(declaration: Declaration, { layout: { library } }: Place): string[] {
+  const { name, typeParameters, disposal } = declaration;
   return [
     ...(typeParameters === '' ? [] : [`Generic: ${code(name + typeParameters)}.`]),
     ...(disposal === undefined ? [] : [`Supports ${code(disposal)}.`]),
-    ...others.map(([alias]) => `${code(alias)} is a deprecated alias for this type.`),
     ...(entriesOf(declaration, library).length === 0 ? ['This type is not exported.'] : []),
   ];
 }

@@ -27,8 +27,8 @@ export interface Layout {
   readonly outlined: ReadonlySet<Member>;
 }
 
-/** The titles of the sections that end each page. */
-export const leftovers: readonly string[] = ['Other types', 'Deprecated names'];
+/** The title of the section that ends each page. */
+export const otherTypes = 'Other types';
 
 export function layOut(whole: Library): Layout {
   const named = outline.flatMap((page) =>
@@ -41,7 +41,7 @@ export function layOut(whole: Library): Layout {
     });
     return {
       ...page,
-      sections: [...sections, ...leftovers.map((title) => ({ title, items: [] }))],
+      sections: [...sections, { title: otherTypes, items: [] }],
     };
   });
   const outlined = new Set(itemsOf(pages).flatMap(({ member }) => member ?? []));
@@ -52,7 +52,7 @@ export function layOut(whole: Library): Layout {
     placed.add(key);
     const declaration = library.declarations.get(key) as Declaration;
     const home = homeOf(declaration, page, layout);
-    home.sections.at(isDeprecated(declaration) ? -1 : -2)?.items.push({ declaration });
+    home.sections.at(-1)?.items.push({ declaration });
     follow({ declaration }, home);
   };
   const follow = (item: Item, page: Page): void => {
@@ -64,7 +64,7 @@ export function layOut(whole: Library): Layout {
   for (const page of pages) {
     for (const key of library.entries.get(page.entry)?.exports.values() ?? []) place(key, page);
   }
-  for (const { items } of pages.flatMap(({ sections }) => sections.slice(-leftovers.length))) {
+  for (const { items } of pages.flatMap(({ sections }) => sections.slice(-1))) {
     items.sort((a, b) => (a.declaration.name < b.declaration.name ? -1 : 1));
   }
   return layout;
@@ -83,10 +83,6 @@ function itemsOf(pages: readonly Page[]): Item[] {
 export function entriesOf({ key }: Declaration, { entries }: Library): string[] {
   const exporters = [...entries].filter(([, { exports }]) => [...exports.values()].includes(key));
   return exporters.map(([name]) => name);
-}
-
-export function isDeprecated({ doc }: Declaration): boolean {
-  return doc.startsWith('@deprecated');
 }
 
 /** Whether a program writes objects of this type to configure something. */

@@ -3,7 +3,7 @@ import type { Links } from './links.ts';
 import { blocks, code, escaped, fenced, outsideCode } from './markdown.ts';
 
 export function prose(doc: string, links: Links): string {
-  const [text = '', ...tags] = doc.split(/(?:^|\s)(?=@(?:example|deprecated)\b)/);
+  const [text = '', ...tags] = doc.split(/(?:^|\s)(?=@example\b)/);
   const parts = (text.startsWith('@') ? [text, ...tags] : [...tags, text]).map((part) => {
     const [, tag, rest = ''] = /^(?:@(\w+)\s)?(.*)$/s.exec(part) ?? [];
     return { tag, rest: rest.trim() };
@@ -11,7 +11,6 @@ export function prose(doc: string, links: Links): string {
   const tagged = (name: string | undefined): string[] =>
     parts.filter(({ tag }) => tag === name).map(({ rest }) => rest);
   return blocks(
-    tagged('deprecated').map((advice) => `**Deprecated.** ${paragraph(advice, links)}`),
     tagged(undefined).flatMap((body) => body.split(/\n\n+/).map((one) => paragraph(one, links))),
     tagged('example').map((example) => fenced('ts', example)),
   );

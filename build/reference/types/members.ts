@@ -76,10 +76,7 @@ export function signatureOf(node: Declared, compiler: Compiler): Signature {
   };
 }
 
-function memberOf(node: Declared, given: Compiler): Member {
-  // A type that only a deprecated member names is not worth a heading.
-  const isDeprecated = docBefore(node).startsWith('@deprecated');
-  const compiler = isDeprecated ? { ...given, resolve: () => undefined } : given;
+function memberOf(node: Declared, compiler: Compiler): Member {
   const isParameter = node.kind === SyntaxKind.Parameter;
   const name = node.name && isIdentifier(node.name) ? node.name.text : nameByType(node);
   const mark = isParameter ? (node.questionToken ?? node.initializer) : node.postfixToken;

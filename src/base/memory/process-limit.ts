@@ -24,8 +24,8 @@ let lastRead: { readonly atMs: number; readonly limits: CgroupLimits } | undefin
 
 /** Returns the memory limit of the process in bytes, or `undefined` if it has none. */
 export function memoryLimitBytes(): number | undefined {
-  // Without a limit the result is `undefined`, 0, or near 2 ** 63. Some runtimes lack the function.
-  const given = process.constrainedMemory?.() ?? 0;
+  // Without a limit the result is 0, or near 2 ** 63.
+  const given = process.constrainedMemory();
   const reported = Number.isSafeInteger(given) && given > 0 ? given : Infinity;
   const bytes = isFromLibuv() ? corrected(reported, recentLimits()) : reported;
   return bytes === Infinity ? undefined : bytes;

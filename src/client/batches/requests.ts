@@ -13,7 +13,7 @@
 
 import type { Frame } from '../../actor/mailbox/mailbox.ts';
 import type { OutstandingBytes } from '../../api/client-limits.ts';
-import { type CodecName, codecs } from '../../api/codec.ts';
+import { codecs } from '../../api/codec.ts';
 import { stopped } from '../../api/store-errors.ts';
 import { Prng } from '../../base/prng.ts';
 import { type Clock, systemClock } from '../../base/time/clock.ts';

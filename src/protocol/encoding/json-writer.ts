@@ -16,7 +16,7 @@ import { kindOf } from './kind.ts';
 import { rejectInstance, rejectToJson, subjectOf, toJsonAdvice } from './supported.ts';
 import { anyValueBytesMax, notCloneable } from './value-errors.ts';
 
-const { isRawJSON } = JSON as { isRawJSON?: (value: unknown) => boolean };
+const { isRawJSON } = JSON as JSON & { isRawJSON: (value: unknown) => boolean };
 /** Up to this length, a loop over the characters is faster than native calls. */
 const loopCharsMax = 128;
 const quote = 0x22;
@@ -118,7 +118,7 @@ function writePart(out: ByteWriter, json: unknown, walk: Walk): void {
 
 function writeInstance(out: ByteWriter, json: object, walk: Walk): void {
   if (json instanceof Elements) writeElements(out, json.bytes, walk);
-  else if (isRawJSON?.(json)) writeText(out, (json as { rawJSON: string }).rawJSON);
+  else if (isRawJSON(json)) writeText(out, (json as { rawJSON: string }).rawJSON);
   else if (types.isBoxedPrimitive(json) && !types.isSymbolObject(json)) {
     writePart(out, primitiveIn(json), walk);
   } else {

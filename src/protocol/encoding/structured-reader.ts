@@ -83,7 +83,7 @@ class StructuredReader {
           setHidden,
         ) as Error;
         if (Object.hasOwn(error, 'suppressed') && error.name === 'SuppressedError')
-          Object.setPrototypeOf(error, (globalThis.SuppressedError ?? Error).prototype);
+          Object.setPrototypeOf(error, SuppressedError.prototype);
         return this.#properties(error, level);
       }
       default:

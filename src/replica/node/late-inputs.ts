@@ -219,5 +219,5 @@ async function syncBuiltinExports(): Promise<void> {
       mocks.defer(() => void Reflect.set(module, name, current));
     }
   }
-  process.getBuiltinModule('node:module').syncBuiltinESMExports?.();
+  process.getBuiltinModule('node:module').syncBuiltinESMExports();
 }

@@ -87,7 +87,7 @@ const probeSource = `
   });
 
   // A CommonJS loader runs inside load(), and calls _compile() to run the module's own code.
-  const { load, _compile } = module.prototype ?? {};
+  const { load, _compile } = module.prototype;
   if (module.registerHooks) Object.assign(module.prototype, {
     load(...given) { return inLoader(() => load.apply(this, given)); },
     _compile(...given) {
@@ -97,7 +97,7 @@ const probeSource = `
     },
   });
   // Node.js would read the source maps in _compile().
-  process.setSourceMapsEnabled?.(false);
+  process.setSourceMapsEnabled(false);
 
   const context = new AsyncLocalStorage();
   const observed = (call) => context.run(true, call);
@@ -153,7 +153,7 @@ const probeSource = `
   watchCalls('data', threads, 'getEnvironmentData', String);
   for (const method of ['readFileSync', 'readFile', 'createReadStream']) watchCalls('file', fs, method, readPathOf);
   watchCalls('file', fs.promises, 'readFile', readPathOf);
-  module.syncBuiltinESMExports?.();
+  module.syncBuiltinESMExports();
 
   const uncaught = new Promise((_, reject) => process.on('uncaughtException', reject));
   try {

@@ -55,8 +55,6 @@ test.serial(
       limitTo(t, mebibytes);
       t.deepEqual(limitsOf({}), [1_792, 256, 256, 512]);
     }
-    process.constrainedMemory = undefined;
-    t.deepEqual(limitsOf({}), [1_792, 256, 256, 512]);
   },
 );
 

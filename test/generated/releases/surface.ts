@@ -19,7 +19,7 @@ export function offersOf(checkout: string): (call: Call) => boolean {
   // The list leaves out the fields of a transaction's `once`.
   for (const field of ['key', 'ttlMs', 'fingerprint', 'onRepeat'])
     names.add(`TransactionOptions.once.${field}`);
-  // The list has some members of `BalsaStore` and the like only under their base type.
+  // The list has some members of `BalsaAtomic` only under its base type.
   const has = (name: string) => names.has(name) || names.has(name.replace(/^Balsa/, ''));
 
   function offers(table: Table<unknown>, call: Call): boolean {

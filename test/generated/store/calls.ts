@@ -142,7 +142,7 @@ function write(method: string, types: string[], weight: number, own: Row<Context
     const { handle } = dice.some({ handle: () => dice.any(context.handles.withLock) });
     return { ...call, options, ...(handle && { handle, isInCallback: dice.chance(0.5) }) };
   };
-  return { member: `BalsaStore.${method}`, types, weight, draw };
+  return { member: `Store.${method}`, types, weight, draw };
 }
 
 function read(method: string, argument: (dice: Dice) => unknown, isRange = false): Row<Context> {
@@ -151,7 +151,7 @@ function read(method: string, argument: (dice: Dice) => unknown, isRange = false
     options: { ...readOptions(dice, context), ...(isRange && pageOptions(dice)) },
   });
   const types = [isRange ? 'RangeOptions' : 'ReadOptions'];
-  return { member: `BalsaStore.${method}`, types, weight: 0.4, draw };
+  return { member: `Store.${method}`, types, weight: 0.4, draw };
 }
 
 function writeSteps(type: string): Table<Context> {
@@ -196,14 +196,14 @@ export const atomicSteps: Table<Context> = {
 };
 
 const rangeStep = (method: string): Row<Context> => ({
-  member: `BalsaTransaction.${method}`,
+  member: `Transaction.${method}`,
   types: ['TransactionRangeOptions'],
   weight: 0.5,
   draw: (dice) => ({ args: [rangeOf(dice)], options: pageOptions(dice) }),
 });
 
 const keyStep = (method: string): Row<Context> => ({
-  member: `BalsaTransaction.${method}`,
+  member: `Transaction.${method}`,
   draw: (dice) => ({ args: [keyOf(dice)] }),
 });
 
@@ -218,17 +218,17 @@ function callWithoutTx(dice: Dice, context: Context): Call {
 }
 
 export const transactionSteps: Table<Context> = {
-  ...writeSteps('BalsaTransaction'),
-  get: { member: 'BalsaTransaction.get', weight: 2, draw: (dice) => ({ args: [keyOf(dice)] }) },
-  getMany: { member: 'BalsaTransaction.getMany', draw: (dice) => ({ args: [keysOf(dice)] }) },
+  ...writeSteps('Transaction'),
+  get: { member: 'Transaction.get', weight: 2, draw: (dice) => ({ args: [keyOf(dice)] }) },
+  getMany: { member: 'Transaction.getMany', draw: (dice) => ({ args: [keysOf(dice)] }) },
   ...{ entries: rangeStep('entries'), keys: rangeStep('keys'), count: rangeStep('count') },
   ...{ has: keyStep('has'), entry: keyStep('entry'), persist: keyStep('persist') },
   expire: {
-    member: 'BalsaTransaction.expire',
+    member: 'Transaction.expire',
     draw: (dice) => ({ args: [keyOf(dice), ttlOf(dice)] }),
   },
   setMany: {
-    member: 'BalsaTransaction.setMany',
+    member: 'Transaction.setMany',
     types: ['ExpiryOptions'],
     draw: (dice, context) => ({
       args: [keysOf(dice).map((key) => [key, newValue(dice)])],
@@ -236,12 +236,12 @@ export const transactionSteps: Table<Context> = {
     }),
   },
   deleteMany: {
-    member: 'BalsaTransaction.deleteMany',
+    member: 'Transaction.deleteMany',
     weight: 0.5,
     draw: (dice) => ({ args: [keysOf(dice)] }),
   },
   deleteRange: {
-    member: 'BalsaTransaction.delete(0).prefix',
+    member: 'Transaction.delete(0).prefix',
     weight: 1.5,
     draw: (dice) => ({ args: [rangeOf(dice)] }),
   },
@@ -283,7 +283,7 @@ function opening(method: string, weight: number, args: (dice: Dice) => unknown[]
     options: leaseOptions(dice, context),
     handle: `${method}-${dice.serial()}`,
   });
-  return { member: `BalsaStore.${method}`, types: ['LeaseOptions'], weight, draw };
+  return { member: `Store.${method}`, types: ['LeaseOptions'], weight, draw };
 }
 
 function closing(member: string | undefined, weight: number, kinds: string[]): Row<Context> {
@@ -300,9 +300,9 @@ export const storeCalls: Table<Context> = {
   ...{ get: read('get', keyOf), has: read('has', keyOf), entry: read('entry', keyOf) },
   ...{ getMany: read('getMany', keysOf), entries: read('entries', rangeOf, true) },
   ...{ keys: read('keys', rangeOf, true), count: read('count', rangeOf, true) },
-  peek: { member: 'BalsaStore.peek', weight: 0.2, draw: (dice) => ({ args: [keyOf(dice)] }) },
+  peek: { member: 'Store.peek', weight: 0.2, draw: (dice) => ({ args: [keyOf(dice)] }) },
   ttl: {
-    member: 'BalsaStore.ttl',
+    member: 'Store.ttl',
     weight: 0.6,
     draw: (dice, context) => ({ args: [keyOf(dice)], options: presentOptions(dice, context) }),
   },
@@ -366,13 +366,13 @@ export const storeCalls: Table<Context> = {
   release: { ...closing('Lock.release', 3, ['lock', 'withLock']), isVital: true },
   closeLease: closing('Lease.close', 0.5, ['lease']),
   locks: {
-    member: 'BalsaStore.locks',
+    member: 'Store.locks',
     types: ['CallOptions'],
     weight: 0.2,
     draw: (dice, context) => ({ args: [], options: callOptions(dice, context) }),
   },
   breakLock: {
-    member: 'BalsaStore.breakLock',
+    member: 'Store.breakLock',
     types: ['BreakLockOptions'],
     weight: 0.4,
     draw: (dice, context) => ({
@@ -385,7 +385,7 @@ export const storeCalls: Table<Context> = {
   },
 
   watch: {
-    member: 'BalsaStore.watch',
+    member: 'Store.watch',
     types: ['WatchOptions'],
     weight: 0.6,
     draw: (dice, context) => ({
@@ -398,12 +398,12 @@ export const storeCalls: Table<Context> = {
       handle: `watch-${dice.serial()}`,
     }),
   },
-  ref: { member: 'BalsaStore.ref', weight: 0.05, draw: () => ({ args: [] }) },
-  unref: { member: 'BalsaStore.unref', weight: 0.05, draw: () => ({ args: [] }) },
-  close: { member: 'BalsaStore.close', weight: 0.03, draw: () => ({ args: [] }) },
+  ref: { member: 'Store.ref', weight: 0.05, draw: () => ({ args: [] }) },
+  unref: { member: 'Store.unref', weight: 0.05, draw: () => ({ args: [] }) },
+  close: { member: 'Store.close', weight: 0.03, draw: () => ({ args: [] }) },
   closeWatch: closing(undefined, 0.3, ['watch']),
   compact: {
-    member: 'BalsaStore.compact',
+    member: 'Store.compact',
     types: ['CallOptions'],
     weight: 0.1,
     draw: (dice, context) => ({

@@ -2,7 +2,6 @@
  * The public types of the job queue (`balsa/queue`), in one file per concept. The user guide is
  * docs/guide/queues.md.
  */
-export type * from './aliases.ts';
 export type * from './call-options.ts';
 export type * from './job.ts';
 export type * from './metrics.ts';
