@@ -3,14 +3,17 @@
  * change, because the bytes are stored and `cas` compares them.
  */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { inspect } from 'node:util';
+import { brotliDecompressSync } from 'node:zlib';
 import test from 'ava';
 import * as fc from 'fast-check';
-import { Packr } from 'msgpackr/pack';
 import { isRaftError } from '../../src/base/errors.ts';
 import { exactSumOf, numberAt } from '../../src/protocol/number.ts';
 import { isSameValue, valueToBytes } from '../../src/protocol/value.ts';
 import { trials } from '../support/seeds.ts';
 import { soak } from '../support/soak.ts';
+import { recordedValues } from './msgpackr/values.ts';
 import { anyValue, copied, decoded, outline, plainValue, withStack } from './values.ts';
 
 const runs = { numRuns: trials(200, 20_000) };
@@ -50,22 +53,21 @@ test('each kind of value is encoded to the recorded bytes, and decoded back from
   }
 });
 
-// Keep msgpackr at 2.1.3. Version 2.1.6 encodes dates after 2106 differently from those releases.
 soak(
   'plain data is encoded to the same bytes as with the msgpackr library, which early releases used',
-  async (t) => {
-    const packr = new Packr({ useRecords: false, variableMapSize: true, useToJSON: false });
-    const check = (part: unknown): void => {
-      const bytes = Buffer.concat([bytesOf('05'), packr.pack([part])]);
-      assert.ok(valueToBytes([part]).equals(bytes));
-      assert.ok(valueToBytes(decoded(bytes)).equals(bytes));
-    };
+  (t) => {
+    const file = new URL('msgpackr/bytes.br', import.meta.url);
+    let recorded = brotliDecompressSync(readFileSync(file));
 
-    await t.notThrowsAsync(fc.assert(fc.property(plainValue, check), runs));
-    for (const length of [15, 16, 31, 32, 255, 256, 21_846, 65_535, 65_536]) {
-      const list = new Array(length).fill(1);
-      check([list, { ...list }, new Uint8Array(list), 'x'.repeat(length), '雪'.repeat(length)]);
+    for (const value of recordedValues()) {
+      const bytes = valueToBytes([value]);
+      const expected = Buffer.concat([bytesOf('05'), recorded.subarray(0, bytes.length - 1)]);
+      assert.deepEqual(bytes, expected, inspect(value));
+      assert.deepEqual(valueToBytes(decoded(expected)), expected, inspect(value));
+      recorded = recorded.subarray(bytes.length - 1);
     }
+
+    t.is(recorded.length, 0);
   },
 );
 
