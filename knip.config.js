@@ -26,7 +26,7 @@ export default {
     'build/grpc/*.js',
     'build/**/*.ts',
   ],
-  ignoreBinaries: ['wine', 'etcd', 'prlimit', 'redis-server', 'script', 'unshare'],
+  ignoreBinaries: ['etcd', 'prlimit', 'redis-server', 'script', 'unshare'],
   // The alias resolves only in an installed package.
   ignoreUnresolved: ['#grpc-by-version'],
   ignoreExportsUsedInFile: true,

@@ -1,11 +1,10 @@
 /**
  * Runs the smoke test (fixtures/tour.ts) on one platform, against the packed package:
  *
- *     node test/platforms/run.ts node|bun|deno|wine|arm64 [STEP...]
+ *     node test/platforms/run.ts node|bun|deno|arm64 [STEP...]
  *
- * `node` uses the Node.js that runs this file. `wine` needs the Debian packages wine and wine64.
- * `arm64` needs qemu-user, libstdc++6-arm64-cross and libatomic1-arm64-cross. It cleans up even
- * after a signal.
+ * `node` uses the Node.js that runs this file. `arm64` needs the Debian packages qemu-user,
+ * libstdc++6-arm64-cross and libatomic1-arm64-cross. It cleans up even after a signal.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -33,13 +32,12 @@ process.on('exit', () => {
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
 
 const folder = directoryOf(t);
-const { command, env, home = folder, ...plan } = await platforms[name](folder, t);
-const cwd = join(home, 'my app');
+const { command, env, ...plan } = await platforms[name](folder);
+const cwd = join(folder, 'my app');
 renameSync(await installed(t), cwd);
 cpSync(fileURLToPath(new URL('fixtures', import.meta.url)), cwd, { recursive: true });
 writeFileSync(join(cwd, 'plan.json'), JSON.stringify(plan));
 
-// Under Wine, Node.js cannot write into a pipe of Unix.
 const log = join(folder, 'log');
 const output = openSync(log, 'a');
 const tour = spawn(command[0], [...command.slice(1), 'tour.ts', ...steps], {

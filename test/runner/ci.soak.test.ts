@@ -178,7 +178,7 @@ test.serial('the release check runs every kind of check once, with fewer seeds',
   t.deepEqual(called.match(kinds).sort(), [
     ...['--shard 1/4', '--shard 2/4', '--shard 3/4', '--shard 4/4', 'knip'],
     ...['managers.ts', 'npm cit', 'npm start'],
-    ...['arm64', 'bun', 'deno', 'node', 'wine'].map((name) => `platforms/run.ts ${name}`),
+    ...['arm64', 'bun', 'deno', 'node'].map((name) => `platforms/run.ts ${name}`),
     ...['releases/run.ts d097711', 'test:slow', 'tests/run.ts d097711'],
   ]);
 });
@@ -188,7 +188,7 @@ test.serial(
   async (t) => {
     const { git, write, run } = repositoryOf(t);
 
-    const failing = await run(['--release'], { FAIL: 'run.ts wine' });
+    const failing = await run(['--release'], { FAIL: 'run.ts arm64' });
     const editing = await run(['--release'], { EDIT: 'knip' });
     const edited = await run(['--release']);
     git('checkout', '--quiet', '.');
@@ -213,7 +213,7 @@ test.serial(
     const resumed = () => run(['--full', '--resume']);
 
     const first = await run(['--full', 'quick', '1']);
-    const second = await run(['--full', '--resume'], { FAIL: 'run.ts wine' });
+    const second = await run(['--full', '--resume'], { FAIL: 'run.ts arm64' });
     const third = await resumed();
     await run(['--full', 'checks'], { FAIL: 'knip' });
     const fourth = await resumed();
@@ -225,7 +225,7 @@ test.serial(
     t.like(second, { status: 1 });
     t.is(second.called.match(/generated\/releases\/run\.ts/g).length, 1);
     t.notRegex(second.called, /npm cit/);
-    t.deepEqual(third.called.match(/run\.ts \w+|ava|knip/g), ['run.ts wine']);
+    t.deepEqual(third.called.match(/run\.ts \w+|ava|knip/g), ['run.ts arm64']);
     t.regex(third.output, /every job of the deep run has passed/);
     t.deepEqual(fourth.called.match(/run\.ts \w+|ava|knip/g), ['knip']);
     t.deepEqual(fifth.soaked.sort(), soakFiles);

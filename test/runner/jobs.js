@@ -14,12 +14,7 @@ export const samples = ['seeds', 'mutants'];
 const previousRelease = 'd097711';
 
 /** These jobs are in no part, because they use an emulator, or build balsa again. */
-export const releaseOnly = [
-  'managers',
-  'platforms:wine',
-  'platforms:arm64',
-  `mixed:${previousRelease}`,
-];
+export const releaseOnly = ['managers', 'platforms:arm64', `mixed:${previousRelease}`];
 
 /** A change that touches these tests can break those of the last release. */
 const publicFolders = [
