@@ -27,7 +27,5 @@ export default {
     'build/**/*.ts',
   ],
   ignoreBinaries: ['etcd', 'prlimit', 'redis-server', 'script', 'unshare'],
-  // The alias resolves only in an installed package.
-  ignoreUnresolved: ['#grpc-by-version'],
   ignoreExportsUsedInFile: true,
 };

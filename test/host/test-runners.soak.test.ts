@@ -133,31 +133,26 @@ for (const runner of runners) {
   });
 }
 
-for (const [version, project] of [
-  ['the latest tsx', 'runners'],
-  ['tsx 4.20', 'old-tsx'],
-]) {
-  test.serial(`a custom state machine written in TypeScript loads under ${version}`, async (t) => {
-    t.timeout(600_000);
-    const cwd = await installed(t, {
-      'tsconfig.json': '{ "compilerOptions": { "paths": { "@/*": ["./*"] } } }',
-      'answer.ts': `export enum Answer { Yes = 'yes' }`,
-      'machine.ts': `import { Answer } from '@/answer';
+test.serial('a custom state machine written in TypeScript loads under tsx', async (t) => {
+  t.timeout(600_000);
+  const cwd = await installed(t, {
+    'tsconfig.json': '{ "compilerOptions": { "paths": { "@/*": ["./*"] } } }',
+    'answer.ts': `export enum Answer { Yes = 'yes' }`,
+    'machine.ts': `import { Answer } from '@/answer';
       export const createStateMachine = () => ({
         apply: () => Answer.Yes, query: () => 0,
         snapshot: () => new Uint8Array(1), restore() {} });`,
-      'app.ts': `import { createCluster } from 'balsa';
+    'app.ts': `import { createCluster } from 'balsa';
       process.chdir('/');
       const cluster = await createCluster({ stateMachine: new URL('machine.js', import.meta.url) });
       console.log((await cluster.submit(1)).result);
       await cluster.close();`,
-    });
-    await addPackages(cwd, project);
-
-    t.is((await run(cwd, 'npx', 'tsx', 'app.ts')).stdout, 'yes\n');
-    t.is((await run(cwd, 'node', '--import', 'tsx', 'app.ts')).stdout, 'yes\n');
   });
-}
+  await addPackages(cwd, 'runners');
+
+  t.is((await run(cwd, 'npx', 'tsx', 'app.ts')).stdout, 'yes\n');
+  t.is((await run(cwd, 'node', '--import', 'tsx', 'app.ts')).stdout, 'yes\n');
+});
 
 /** A state machine that stores `stored`. Its query uses the clock and random numbers, as it may. */
 const machineOf = (top: string, stored: string): string => `${top}

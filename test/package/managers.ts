@@ -10,9 +10,9 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, realpathSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { directoryOf, type Lifetime } from '../support/directory.ts';
 import { commandsFor, follow, freshClone, linesOf, packCommands } from './instructions.ts';
 import { addPackages, apps, emptyProject, manifest, run } from './project.ts';
@@ -21,14 +21,18 @@ interface Manager {
   /** The name that docs/install.md uses in its comments. */
   readonly label: string;
   readonly command: 'npm' | 'pnpm' | 'yarn';
-  /** The executable, below node_modules. */
+  /** The executable. A relative path starts at node_modules. */
   readonly path: string;
 }
 
 const managers: Readonly<Record<string, Manager>> = {
-  'npm 10': { label: 'npm', command: 'npm', path: 'npm-10/bin/npm-cli.js' },
-  'npm 11': { label: 'npm', command: 'npm', path: 'npm-11/bin/npm-cli.js' },
-  'npm 12': { label: 'npm', command: 'npm', path: 'npm-12/bin/npm-cli.js' },
+  // Node.js 26 comes with this npm.
+  'npm 11': {
+    label: 'npm',
+    command: 'npm',
+    path: realpathSync(join(dirname(process.execPath), 'npm')),
+  },
+  'npm 12': { label: 'npm', command: 'npm', path: 'npm/bin/npm-cli.js' },
   pnpm: {
     label: 'pnpm',
     command: 'pnpm',
@@ -63,7 +67,7 @@ function use(name: string): Manager {
   const { command, path } = managers[name];
   const bin = join(tools, name.replace(' ', '-'));
   const interpreter = path.endsWith('.js') ? 'node' : '';
-  const script = `#!/bin/sh\nexec ${interpreter} '${join(tools, 'node_modules', path)}' "$@"\n`;
+  const script = `#!/bin/sh\nexec ${interpreter} '${resolve(tools, 'node_modules', path)}' "$@"\n`;
   mkdirSync(bin, { recursive: true });
   writeFileSync(join(bin, command), script, { mode: 0o755 });
   process.env['PATH'] = [bin, dirname(process.execPath), inheritedPath].join(':');

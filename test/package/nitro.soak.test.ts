@@ -37,19 +37,17 @@ for (const { title, settings, hasGrpc } of [
   });
 }
 
-/** These versions of the plugin crash on an alias for a missing package. */
-for (const [version, options] of [
-  [15, '{}'],
-  [16, "{ exportConditions: ['node'] }"],
-  // As in Nitro 3.0.0.
-  [16, "{ exportConditions: ['node'], mainFields: ['main'] }"],
+for (const { options, treeshake } of [
+  { options: '{}', treeshake: true },
+  { options: "{ exportConditions: ['node'] }", treeshake: false },
+  { options: "{ exportConditions: ['node'], mainFields: ['main'] }", treeshake: false },
 ]) {
   test.serial(
-    `a Rollup bundle works without gRPC, using node-resolve ${version} and ${options}`,
+    `a Rollup bundle works without gRPC, using node-resolve with ${options}`,
     async (t) => {
-      const config = `import { nodeResolve } from 'node-resolve-${version}';
+      const config = `import { nodeResolve } from '@rollup/plugin-node-resolve';
     const plugins = [nodeResolve(${options})];
-    export default { input: 'app.js', output: { dir: 'out' }, treeshake: ${version === 15}, plugins };`;
+    export default { input: 'app.js', output: { dir: 'out' }, treeshake: ${treeshake}, plugins };`;
       const all = { ...apps, 'rollup.config.js': config };
       const cwd = await application(t, { framework: 'nitro', files: all, hasGrpc: false });
 

@@ -138,7 +138,6 @@ export type LockedProject =
   | 'managers'
   | 'next'
   | 'nitro'
-  | 'old-tsx'
   | 'orms'
   | 'runners'
   | 'suites'

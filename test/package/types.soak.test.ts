@@ -2,7 +2,7 @@
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { addPackages, filesIn, installed, link, root, run, unpacked } from './project.ts';
+import { filesIn, link, root, run, unpacked } from './project.ts';
 
 /** The `@ts-expect-error` lines prove that the entry points are not typed as `any`. */
 const program = `
@@ -154,8 +154,8 @@ const settings = [
   '--module commonjs app.ts',
 ];
 
-function compile(cwd: string, project: string, words: string): Promise<unknown> {
-  const compiler = join(project, 'node_modules/typescript/bin/tsc');
+function compile(cwd: string, words: string): Promise<unknown> {
+  const compiler = join(root, 'node_modules/typescript/bin/tsc');
   return run(cwd, process.execPath, compiler, ...`${strict} ${words}`.split(' '));
 }
 
@@ -166,11 +166,11 @@ test('CommonJS and ES modules have the same types, and the examples compile', as
   cpSync(join(cwd, 'node_modules/balsa/examples'), copy, { recursive: true });
   const examples = filesIn(copy).filter((name) => name.endsWith('.ts'));
 
-  for (const words of settings) await t.notThrowsAsync(compile(cwd, root, words), words);
+  for (const words of settings) await t.notThrowsAsync(compile(cwd, words), words);
   for (const name of ['@types/express', '@types/express-session', 'express-rate-limit'])
     link(cwd, name);
-  const words = `--module esnext --moduleResolution bundler ${examples.join(' ')}`;
-  await t.notThrowsAsync(compile(copy, root, words));
+  const words = `--module esnext --moduleResolution bundler --allowImportingTsExtensions ${examples.join(' ')}`;
+  await t.notThrowsAsync(compile(copy, words));
 });
 
 test('wrapped stores, cluster.port as a callback, and rarely used options compile', async (t) => {
@@ -178,17 +178,5 @@ test('wrapped stores, cluster.port as a callback, and rarely used options compil
   const cwd = await unpacked(t, programs);
   link(cwd, '@types/node');
 
-  await t.notThrowsAsync(
-    compile(cwd, root, `--module nodenext ${Object.keys(programs).join(' ')}`),
-  );
-});
-
-test.serial('the types work with TypeScript 5.9', async (t) => {
-  t.timeout(600_000);
-  const cwd = await installed(t, files);
-  await addPackages(cwd, 'tools');
-
-  // In this version, `--module commonjs` implies a module resolution that ignores `exports`.
-  for (const words of settings.filter((words) => !words.includes('commonjs')))
-    await t.notThrowsAsync(compile(cwd, cwd, words), words);
+  await t.notThrowsAsync(compile(cwd, `--module nodenext ${Object.keys(programs).join(' ')}`));
 });

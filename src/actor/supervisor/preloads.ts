@@ -203,8 +203,9 @@ function firstTsconfig(given: string | undefined): string | undefined {
 }
 
 /**
- * Adapts a preload for a worker thread. tsx does not set itself up reliably outside the main
- * thread, so it is replaced with a module that calls its `register` functions.
+ * Adapts a preload for a worker thread. tsx is replaced with a module that calls its `register`
+ * functions by their paths, because a thread cannot resolve the name `tsx` once the working
+ * directory has changed.
  */
 function forThread(preload: Preload): Preload {
   const { flag, specifier } = preload;

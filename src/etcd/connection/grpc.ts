@@ -75,8 +75,7 @@ function adviceFor(reason: string): string {
  * import therefore goes through the alias `#grpc` in package.json, whose conditions resolve to:
  *
  * - the package itself, for Node.js;
- * - `build/grpc/by-name.js`, for most bundlers. webpack's `externals` option needs the real name,
- *   and Rollup's node-resolve up to 16.0.1 crashes on an alias for a missing package;
+ * - `build/grpc/by-name.js`, for most bundlers. webpack's `externals` option needs the real name;
  * - `build/grpc/choice.js`, for Nitro's conditions (`module`, `node`, and a mode). It directs
  *   Rollup and Vite to `by-name.js`, and Nitro to `#grpc-or-absent`. That alias resolves to the
  *   package, or to `absent.js` when Nitro finds none and tries again with `import` and `require`.

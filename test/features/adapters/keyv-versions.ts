@@ -1,6 +1,6 @@
 /**
- * Runs a test with several major versions of Keyv. The newest is a devDependency. The older ones
- * are installed from test/projects/frameworks, so only the soak run uses them.
+ * Runs a test with Keyv 5 and 6. Keyv 6 is a devDependency. Keyv 5 is installed from
+ * test/projects/frameworks, so only the soak run uses it.
  */
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -19,10 +19,7 @@ export async function keyvOf(t: ExecutionContext, major: number): Promise<typeof
     t.timeout(300_000);
     const cwd = emptyProject(t);
     await addPackages(cwd, 'frameworks');
-    for (const one of [1, 3, 4, 5]) {
-      const exported = createRequire(join(cwd, 'app.js'))(`keyv-${one}`);
-      loaded.set(one, exported.Keyv ?? exported);
-    }
+    loaded.set(major, createRequire(join(cwd, 'app.js'))(`keyv-${major}`).Keyv);
   }
   return loaded.get(major);
 }

@@ -80,7 +80,7 @@ onEachStore('rate limiters with different windows need separate adapters', async
   t.like(await hour.increment('ann'), { totalHits: 1 });
 });
 
-for (const major of [1, 3, 4, 5, 6]) {
+for (const major of [5, 6]) {
   const onStores = major === 6 ? onEachStore : soakOnEachStore;
 
   onStores(`the constructor of Keyv ${major} throws without a namespace`, async (t, store) => {

@@ -1,7 +1,6 @@
 /**
- * Tests the adapters with several versions of their frameworks. The older ones are installed from
- * test/projects/frameworks. Keyv 6 normally wraps older adapters in a compatibility layer, its
- * bridge adapter.
+ * Tests the adapters with Keyv 5 and 6, and their checks of a framework's version. Keyv 6 normally
+ * wraps older adapters in a compatibility layer, its bridge adapter.
  */
 
 import { readFileSync, symlinkSync } from 'node:fs';
@@ -27,19 +26,17 @@ async function cachesOn(t: ExecutionContext, store: Store, major: number) {
     });
 }
 
-onEachStore('with Keyv 1, 3 and 4, namespaces are kept separate', async (t, store) => {
-  for (const major of [1, 3, 4]) {
-    const cache = await cachesOn(t, store, major);
-    const [pages, tokens] = [cache(), cache({ namespace: 'tokens' })];
+onEachStore('with Keyv 5, namespaces are kept separate', async (t, store) => {
+  const cache = await cachesOn(t, store, 5);
+  const [pages, tokens] = [cache(), cache({ namespace: 'tokens' })];
 
-    await Promise.all([pages.set('k', 'page', hourMs), tokens.set('k', 'token')]);
+  await Promise.all([pages.set('k', 'page', hourMs), tokens.set('k', 'token')]);
 
-    t.is(await pages.get('k'), 'page');
-    if (major === 4) t.deepEqual(await listOf(pages.iterator()), [['k', 'page']]);
-    await pages.clear();
-    t.deepEqual([await pages.get('k'), await tokens.get('k')], [undefined, 'token']);
-    t.deepEqual([await tokens.delete('k'), await countAll(store)], [true, 0]);
-  }
+  t.is(await pages.get('k'), 'page');
+  t.deepEqual(await listOf(pages.iterator()), [['k', 'page']]);
+  await pages.clear();
+  t.deepEqual([await pages.get('k'), await tokens.get('k')], [undefined, 'token']);
+  t.deepEqual([await tokens.delete('k'), await countAll(store)], [true, 0]);
 });
 
 onEachStore('with Keyv 6, clear() and iterator() cover only one namespace', async (t, store) => {
@@ -163,7 +160,7 @@ onEachStore(
 );
 
 onEachStore(
-  'Keyv 4 and 6 work with bytesMax, and Keyv 6 deletes the cache that Keyv 4 left',
+  'Keyv 5 and 6 work with bytesMax, and Keyv 6 deletes the cache that Keyv 5 left',
   async (t, store) => {
     const keys = oddKeys.filter(Boolean);
     const bounded = async (major: number) =>
@@ -171,7 +168,7 @@ onEachStore(
         store: new KeyvStore(store, { namespace: 'default', bytesMax: 2 ** 20 }),
       });
 
-    for (const keyv of [await bounded(4), await bounded(6)]) {
+    for (const keyv of [await bounded(5), await bounded(6)]) {
       await Promise.all([...keys, 'deleted'].map((key) => keyv.set(key, key, hourMs)));
 
       t.deepEqual(await keyv.get(keys), keys);
@@ -201,21 +198,13 @@ onEachStore('a second Keyv 6 instance on the same adapter is rejected', async (t
   }
 });
 
-/** Creates a project in which each alias, such as `keyv-5`, is installed under its real name. */
-async function projectWith(t: ExecutionContext, aliases: string[], files = {}): Promise<string> {
-  t.timeout(300_000);
-  const cwd = await unpacked(t, files);
-  await addPackages(cwd, 'frameworks');
-  for (const alias of aliases) {
-    symlinkSync(alias, join(cwd, 'node_modules', alias.replace(/-\d+$/, '')));
-  }
-  return cwd;
-}
-
 test.serial(
   'an unsupported framework version is rejected with an error that names it',
   async (t) => {
-    const cwd = await projectWith(t, ['abstract-level-2', 'express-rate-limit-5'], {
+    const cwd = await unpacked(t, {
+      'node_modules/abstract-level/package.json': '{ "version": "2.0.2" }',
+      'node_modules/abstract-level/index.js': `module.exports = require(${JSON.stringify(join(root, 'node_modules/abstract-level'))});`,
+      'node_modules/express-rate-limit/package.json': '{ "version": "5.5.1" }',
       'node_modules/keyv/package.json': '{ "version": "7.0.0" }',
       'node_modules/express-session/package.json': '{ "version": "2.0.0" }',
       'node_modules/express-session/index.js': 'exports.Store = class {};',
@@ -241,41 +230,24 @@ test.serial(
   },
 );
 
-test.serial(
-  'the adapter works with express-rate-limit 6 and 7, and KeyvStore type-checks against Keyv 5',
-  async (t) => {
-    const cwd = await projectWith(t, ['express-rate-limit-6', 'keyv-5'], {
-      'app.js': `import { once } from 'node:events';
-      import { openStore } from 'balsa';
-      import { RateLimitStore } from 'balsa/express-rate-limit';
-      import express from 'express';
-      const opened = await openStore({ size: 1, threads: 0, requestTimeoutMs: 60000 });
-      for (const namespace of ['6', '7']) {
-        const { rateLimit } = await import('express-rate-limit-' + namespace);
-        const store = new RateLimitStore(opened, { namespace });
-        const app = express().use(rateLimit({ windowMs: 3600000, max: 1, store }));
-        const server = app.use((_, response) => response.end()).listen(0, '127.0.0.1');
-        await once(server, 'listening');
-        const ask = async () => (await fetch('http://127.0.0.1:' + server.address().port)).status;
-        console.log(await ask(), await ask());
-        server.close().closeAllConnections();
-      }
-      await opened.close();`,
-      'types.mts': `import { openStore } from 'balsa';
+test.serial('KeyvStore type-checks against Keyv 5', async (t) => {
+  t.timeout(300_000);
+  const cwd = await unpacked(t, {
+    'types.mts': `import { openStore } from 'balsa';
       import { KeyvStore } from 'balsa/keyv';
       import { Keyv, type KeyvStoreAdapter } from 'keyv';
       export const adapter: KeyvStoreAdapter = new KeyvStore(openStore(), { namespace: 'default' });
       new Keyv(new KeyvStore(openStore()), { namespace: 'n' });
       new Keyv({ store: new KeyvStore(openStore(), { namespace: 'default' }) });`,
-    });
-    link(cwd, '@types');
-    const words = '--noEmit --strict --target es2022 --types node --module node16 types.mts';
-    const compiler = join(root, 'node_modules/typescript/bin/tsc');
+  });
+  await addPackages(cwd, 'frameworks');
+  symlinkSync('keyv-5', join(cwd, 'node_modules/keyv'));
+  link(cwd, '@types');
+  const words = '--noEmit --strict --target es2022 --types node --module node16 types.mts';
+  const compiler = join(root, 'node_modules/typescript/bin/tsc');
 
-    t.is((await run(cwd, process.execPath, 'app.js')).stdout, '200 429\n200 429\n');
-    await t.notThrowsAsync(run(cwd, process.execPath, compiler, ...words.split(' ')));
-  },
-);
+  await t.notThrowsAsync(run(cwd, process.execPath, compiler, ...words.split(' ')));
+});
 
 test.serial('each peer dependency range ends at the newest supported major version', (t) => {
   const { peerDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
