@@ -10,6 +10,9 @@ import type { Address, MemoryView } from '../memory/memory.ts';
 import type { Ordering } from './key-block.ts';
 import { keyWord } from './key-view.ts';
 
+// Local constants are faster to read than the properties of an import.
+const { length: lengthWord, text: textWord } = keyWord;
+
 export class ByteOrdering implements Ordering {
   readonly #memory: MemoryView;
 
@@ -34,7 +37,7 @@ export class ByteOrdering implements Ordering {
 
   headOf(key: Address, offset: number): number {
     const { words } = this.#memory;
-    const skippedBytes = offset % 4;
+    const skippedBytes = offset & 3; // The remainder of a division by 4.
     const first = wordOf(words, key, offset - skippedBytes);
     if (skippedBytes === 0) return bigEndian(first);
     // The four bytes straddle two words. Shift the skipped bytes out of the first one, and fill the
@@ -62,22 +65,25 @@ export function compareKeys(words: Int32Array, a: Address, b: Address): number {
 // An address counts 8-byte units, so twice the address is an index into `words`.
 
 function lengthOf(words: Int32Array, key: Address): number {
-  return words[2 * key + keyWord.length] ?? 0;
+  return words[2 * key + lengthWord] ?? 0;
 }
 
 function dataWord(words: Int32Array, key: Address, index: number): number {
-  return words[2 * key + keyWord.text + index] ?? 0;
+  return words[2 * key + textWord + index] ?? 0;
 }
 
 /** Returns the four bytes of a key at `offset`, a multiple of 4, with zeros past the key's end. */
 function wordOf(words: Int32Array, key: Address, offset: number): number {
-  return offset < lengthOf(words, key) ? dataWord(words, key, offset / 4) : 0;
+  // The shift divides by 4 without leaving integer arithmetic.
+  return offset < lengthOf(words, key) ? dataWord(words, key, offset >>> 2) : 0;
 }
 
 /** Returns the position, from 0 to 3, of the first byte in which two different words differ. */
 function firstDifferentByte(one: number, other: number): number {
-  const equalLeadingBits = Math.clz32(bigEndian(one) ^ bigEndian(other));
-  return Math.floor(equalLeadingBits / 8);
+  const differentBits = one ^ other;
+  // In two's complement, a number and its negation share only their lowest set bit.
+  const lowestBit = 31 - Math.clz32(differentBits & -differentBits);
+  return lowestBit >>> 3; // Divides by 8.
 }
 
 /** Reverses the four bytes of a word. The result is unsigned, so it can be compared with `<`. */
