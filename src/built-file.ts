@@ -47,7 +47,9 @@ export function bundleSource(): void {
   const { execFileSync } = process.getBuiltinModule('node:child_process');
   const { fileURLToPath } = process.getBuiltinModule('node:url');
   const env = { ...process.env, NODE_OPTIONS: '' };
-  execFileSync(process.execPath, [fileURLToPath(codeFile('build/for-source.ts'))], { env });
+  // esbuild resolves paths against the directory in which its process started.
+  const cwd = fileURLToPath(codeFile(''));
+  execFileSync(process.execPath, ['build/for-source.ts'], { cwd, env });
   process.env['BALSA_BUNDLED'] = here;
 }
 
