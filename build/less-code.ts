@@ -2,9 +2,11 @@
  * Plugins that keep the bundles short, because parsing them is the largest part of a cluster's
  * startup. Names and indentation stay, so stack traces and the scripts themselves remain readable.
  */
+
 import { readFileSync } from 'node:fs';
 import type { Plugin } from 'esbuild';
 import { transform } from 'esbuild';
+import { withDirectImports } from './direct-imports.ts';
 
 /** Lets esbuild drop the import of a Node.js module if no remaining code uses it. */
 const withoutUnusedBuiltins: Plugin = {
@@ -47,7 +49,7 @@ const withShortModules: Plugin = {
 export const lessCode: readonly Plugin[] = [withoutUnusedBuiltins, withShortModules];
 
 async function shorten(path: string): Promise<string> {
-  const source = readFileSync(path, 'utf8').replace(helpers, (copy) => {
+  const source = withDirectImports(readFileSync(path, 'utf8'), path).replace(helpers, (copy) => {
     helperCode = copy.replaceAll(/\(this && this\.\w+\) \|\| /g, '');
     // The blank lines keep the source map valid.
     return `import ${helperNames} from 'using-helpers';${copy.replace(/.+/g, '')}`;

@@ -31,6 +31,7 @@ import {
 import { keyText } from '../protocol/key-text.ts';
 import { afterPrefix } from '../protocol/prefix.ts';
 import { isWellFormed, leastByteLength, utf8Of } from '../protocol/text.ts';
+import { hooksOf, withHooks } from './hooks.ts';
 import type { KeySpan } from './operation.ts';
 import type { Key, KeyRange } from './store.ts';
 
@@ -72,16 +73,15 @@ export interface KeyOptions {
 /** Options that accept any key, for keys that the store itself returned. */
 export const anyKey: KeyOptions = { keyBytesMax: Number.MAX_SAFE_INTEGER, hasEmptyKey: true };
 
-/** Each bundle of balsa has its own copy of this module, and they must agree on the mark. */
-const recordMark = Symbol.for('balsa.recordKey');
+const recordKeyHooks = { isRecordKey: true } as const;
 
 /** Marks the bytes as the key of one of balsa's records, which `level-keys.ts` lets pass. */
 export function asRecordKey<Bytes extends Uint8Array>(key: Bytes): Bytes {
-  return Object.defineProperty(key, recordMark, { value: true });
+  return withHooks(key, recordKeyHooks);
 }
 
 export function isRecordKey(key: Uint8Array): boolean {
-  return recordMark in key;
+  return hooksOf(key)?.isRecordKey === true;
 }
 
 /** Returns the span that contains only this key. */

@@ -5,26 +5,14 @@
  * writes in the meantime.
  *
  * Every store client has one `LateWrites`, which the adapters, the cache and the queue reach through
- * `lateWritesOf`. etcd can settle only writes that carry an idempotency key, which a store with
+ * `lateWritesOf` (`hooks.ts`). etcd can settle only writes with an idempotency key, which a store with
  * `exactlyOnce: false` omits. The features therefore name the prefixes of their keys, and the etcd
  * engine always adds an idempotency key to the writes under those prefixes.
  */
+
 import { isRaftError } from '../base/errors.ts';
 import { untilAborted } from '../base/time/call-deadline.ts';
 import { failureOf, type Settle } from './write-outcome.ts';
-
-/** The hidden property of `store.info().client` that holds the client's `LateWrites`. */
-export const lateWritesKey: unique symbol = Symbol.for('balsa.late-writes');
-
-/**
- * Returns the `LateWrites` of a store's client, and protects the keys that start with one of
- * `prefixes`. A store that is not balsa's own, or that hides `info`, gets a new instance.
- */
-export function lateWritesOf(client: object | undefined, ...prefixes: string[]): LateWrites {
-  const late: LateWrites = Object(client)[lateWritesKey] ?? new LateWrites();
-  for (const prefix of prefixes) late.protect(prefix);
-  return late;
-}
 
 export class LateWrites {
   readonly #prefixes = new Map<string, Buffer>();

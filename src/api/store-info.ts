@@ -4,7 +4,8 @@
 
 import { type CodecName, codecs } from '../protocol/codecs.ts';
 import { codecNames } from '../protocol/once-record.ts';
-import { LateWrites, lateWritesKey } from './late-writes.ts';
+import { hooksOf, withHooks } from './hooks.ts';
+import { LateWrites } from './late-writes.ts';
 import type { StoreInfo } from './store.ts';
 import type { WriteLimits } from './write-limits.ts';
 
@@ -13,9 +14,6 @@ export interface StoreIdentity {
   readonly storeId?: () => string | undefined;
 }
 
-/** The hidden property of `store.info().client` that identifies the client's store. */
-const storeIdKey = Symbol.for('balsa.store-id');
-
 /** Creates the `info` of a new client, including the unique `client` object that identifies it. */
 export function newInfo(
   engine: StoreInfo['engine'],
@@ -23,15 +21,8 @@ export function newInfo(
 ): StoreInfo {
   const { valueBytesMax, writeBytesMax, operationsMax, storeId } = options;
   const codec = codecNames.find((name) => codecs[name] === options.codec) as CodecName;
-  const client: object = Object.freeze(
-    Object.defineProperties(
-      {},
-      {
-        [lateWritesKey]: { value: new LateWrites() },
-        [storeIdKey]: { get: () => storeId?.() ?? client },
-      },
-    ),
-  );
+  const hooks = { lateWrites: new LateWrites(), storeId: (): unknown => storeId?.() ?? client };
+  const client: object = Object.freeze(withHooks({}, hooks));
   return Object.freeze({ engine, codec, valueBytesMax, writeBytesMax, operationsMax, client });
 }
 
@@ -41,6 +32,6 @@ export function newInfo(
  */
 export function isSameStore(client: object, other: object | undefined): boolean {
   if (client === other) return true;
-  const [id, otherId] = [client, other].map((one) => Object(one)[storeIdKey]);
+  const [id, otherId] = [client, other].map((one) => hooksOf(one)?.storeId?.());
   return id === undefined || otherId === undefined || id === otherId;
 }

@@ -26,9 +26,9 @@ import {
   remainderOf,
 } from './call-options.ts';
 import { type Common, commonOf, type EngineOptions } from './client-state.ts';
+import { hooksOf, withHooks } from './hooks.ts';
 import { fieldsOfRange, keyBytes, spanOfKey, spanOfRange } from './key-range.ts';
 import type { KeySpan, Page, PageQuery } from './operation.ts';
-import { byPage, type PagedEntries, withoutValues } from './optional-access.ts';
 import { type Hold, oneEntry, pagesOf } from './pages.ts';
 import type * as api from './store.ts';
 import type {
@@ -205,13 +205,11 @@ export abstract class StoreMethods implements Store {
     range?: api.ReadRange,
     options?: api.RangeOptions,
     /** @internal */
-    marker?: unknown,
+    mode?: unknown,
   ): AsyncIterableIterator<api.StoreEntry<T>> {
-    const what = marker === withoutValues ? 'keys' : 'entries';
+    const what = hooksOf(mode)?.omitsValues ? 'keys' : 'entries';
     const pages = deferError(() => this.#pages(range, options, what));
-    const entries = entriesIn<T>(pages);
-    (entries as PagedEntries)[byPage] = pages;
-    return entries;
+    return withHooks(entriesIn<T>(pages), { pages });
   }
 
   keys(range?: api.ReadRange, options?: api.RangeOptions): AsyncIterableIterator<string> {

@@ -10,9 +10,11 @@
  * carries no traffic while no cluster is opening. Each thread opens one client per cluster, and
  * gives every caller its own handle to that client.
  */
+
 import { type BroadcastChannel, threadId } from 'node:worker_threads';
 import { Space, supervisorId } from '../actor/space.ts';
 import type { Value } from '../api/store.ts';
+import { runningStore, threadState } from '../base/copies.ts';
 import { isRaftError } from '../base/errors.ts';
 import {
   checkOption,
@@ -25,7 +27,7 @@ import {
   text,
 } from '../base/options/options.ts';
 import { openBroadcastChannel } from '../base/runtime/engine.ts';
-import { runningStore, simulatedStore } from '../base/runtime/simulated.ts';
+import { simulatedStore } from '../base/runtime/simulated.ts';
 import { timeoutClock } from '../base/time/clock.ts';
 import { type WaitLimit, type WaitOptions, waitOptions, waitUntil } from '../base/time/waiting.ts';
 import type { Client } from './client.ts';
@@ -164,14 +166,9 @@ declare const BALSA_VERSION: string | undefined;
  */
 const key = `balsa ${typeof BALSA_VERSION === 'string' ? BALSA_VERSION : 'from source'}`;
 
-/**
- * Returns this thread's registry. It is stored on `globalThis` because ES modules and CommonJS each
- * load their own copy of this package, and both copies must share it.
- */
+/** Returns this thread's registry, which the ES module and CommonJS builds share. */
 export function openClusters(): OpenClusters {
-  const shared = globalThis as { [key: symbol]: OpenClusters | undefined };
-  shared[Symbol.for(key)] ??= new OpenClusters();
-  return shared[Symbol.for(key)] as OpenClusters;
+  return threadState(`clusters of ${key}`, () => new OpenClusters());
 }
 
 class OpenClusters {

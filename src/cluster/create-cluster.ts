@@ -6,8 +6,9 @@
  * instead.
  */
 
+import { newCluster } from '../base/copies.ts';
 import { copyOptions, undefinedValue } from '../base/options/options.ts';
-import { newCluster, simulatedStore } from '../base/runtime/simulated.ts';
+import { simulatedStore } from '../base/runtime/simulated.ts';
 import { Cluster } from './cluster.ts';
 import { withoutMemoryName } from './data-dir-names.ts';
 import { openWith } from './opening.ts';

@@ -8,6 +8,7 @@
  */
 
 import { existsSync } from 'node:fs';
+import { threadState } from '../base/copies.ts';
 import { isRaftError, RaftError } from '../base/errors.ts';
 import { optionError } from '../base/options/options.ts';
 import { mainProcess, sleep, timeoutClock } from '../base/time/clock.ts';
@@ -16,10 +17,6 @@ import { requestYield, SocketFolder, socketPlacesOf } from '../sharing/socket/so
 import type { ResolvedOptions } from './options.ts';
 
 const retryIntervalMs = 20;
-/**
- * A global symbol, because the ES module and CommonJS builds of this package can both be loaded.
- */
-const hasWarned = Symbol.for('balsa has warned of node:cluster');
 
 /**
  * Throws if the options include `shared`. A client process of a shared store has no nodes to
@@ -79,16 +76,17 @@ function withAdvice({ code, message, details }: RaftError): RaftError {
  * otherwise silently have its own store.
  */
 export function warnInClusterWorker(): void {
-  const flaggedProcess = mainProcess as NodeJS.Process & { [hasWarned]?: boolean };
+  const warnings = threadState('warnings', () => new Set<string>());
+  const code = 'BALSA_NOT_SHARED';
   // Only a forked process can be a worker, so other processes skip loading the module.
-  if (flaggedProcess[hasWarned] || flaggedProcess.send === undefined) return;
+  if (warnings.has(code) || mainProcess.send === undefined) return;
   const processes = process.getBuiltinModule('node:cluster') as { readonly isWorker?: boolean };
   if (!processes.isWorker) return;
-  flaggedProcess[hasWarned] = true;
+  warnings.add(code);
   process.emitWarning(
     'This process is a node:cluster worker, but its balsa store is not shared, so the other ' +
       'workers cannot see its keys or locks. Use openStore({ dataDir, shared: true }) in every ' +
       'worker.',
-    { code: 'BALSA_NOT_SHARED' },
+    { code },
   );
 }

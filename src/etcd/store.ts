@@ -30,8 +30,8 @@ import {
 } from '../api/call-options.ts';
 import { OutstandingBytes, tooManyWatches } from '../api/client-limits.ts';
 import { codecs } from '../api/codec.ts';
+import { lateWritesOf } from '../api/hooks.ts';
 import { isOneKey, keyBytes, watchedSpanOf } from '../api/key-range.ts';
-import { lateWritesOf } from '../api/late-writes.ts';
 import type { Page, PageQuery, StoreOperation } from '../api/operation.ts';
 import type * as api from '../api/store.ts';
 import type { Watch as Changes, Key, KeyRange, Value } from '../api/store.ts';

@@ -11,8 +11,8 @@ import { transformSync } from 'esbuild';
 import { enableMapSet, produce } from 'immer';
 import * as valibot from 'valibot';
 import { z } from 'zod';
-import { applyToJson } from '../../src/features/shared/to-json.ts';
 import { codecs } from '../../src/protocol/codecs.ts';
+import { applyToJson } from '../../src/protocol/to-json.ts';
 import { valueToBytes } from '../../src/protocol/value.ts';
 import { copied, outline as outlineOf } from './values.ts';
 

@@ -67,6 +67,11 @@ export const noOwnPlatform: Rule = forbids(
   'ask for a fact of src/base/runtime/platform.ts',
 );
 
+export const noOwnRegisteredSymbol: Rule = forbids(
+  /\bSymbol\.for\b/,
+  'use the hooks of src/api/hooks.ts, or the state and symbols of src/base/copies.ts',
+);
+
 export const noGlobalPromise: Rule = forbids(
   /\binstanceof Promise\b|[=(]\s*await Promise\.allSettled\b|\bPromise\.resolve\(\)\.then\b|(?<!`)\bPromise\.(try|withResolvers)\b/,
   'the host may have replaced Promise; use src/base/runtime/promises.ts',

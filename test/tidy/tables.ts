@@ -3,6 +3,7 @@ import type { ImportTable } from './rules.ts';
 
 const leaves = [
   'built-file',
+  'base/copies',
   'base/errors',
   'base/memory',
   'base/options',
@@ -19,13 +20,14 @@ const forFeatures = ['for-features', ...leaves.filter((name) => name.startsWith(
 /** The allowed imports of each module. `(types)` allows only types. Every module needs a row. */
 export const importTable: ImportTable = {
   'built-file': ['base/runtime/engine'],
+  'base/copies': [],
   'base/print': [],
   'base/errors': [],
   'base/format': [],
   'base/prng': [],
   'base/options': ['base/errors', 'base/print'],
-  'base/time': ['base/errors', 'base/options', 'base/runtime/engine'],
-  'base/runtime': ['base/errors', 'base/options', 'base/time'],
+  'base/time': ['base/copies', 'base/errors', 'base/options', 'base/runtime/engine'],
+  'base/runtime': ['base/copies', 'base/errors', 'base/options', 'base/time'],
   'base/system': ['base/errors', 'base/runtime', 'base/time'],
   'base/memory': [
     'raft (types)',

@@ -109,6 +109,12 @@ const held: readonly Held[] = [
     where: (path) => isProduct(path) && path !== 'src/base/runtime/platform.ts',
   },
   {
+    title: 'only base/copies.ts registers symbols, apart from the public `deletion`',
+    rule: rules.noOwnRegisteredSymbol,
+    where: (path) =>
+      isProduct(path) && !['src/base/copies.ts', 'src/api/basic-store.ts'].includes(path),
+  },
+  {
     title: 'source code avoids uses of the global Promise that break if a library replaces it',
     rule: rules.noGlobalPromise,
     where: isProduct,

@@ -14,6 +14,7 @@ import {
 import { isThenable } from '../../base/runtime/promises.ts';
 import { type CheckedCall, type Expiry, finiteTtl } from '../call-options.ts';
 import { checkValue } from '../codec.ts';
+import { hooksOf } from '../hooks.ts';
 import {
   checkedKeyText,
   deletedSpanOf,
@@ -25,7 +26,6 @@ import {
 } from '../key-range.ts';
 import type { Page, PageQuery, RawEntry } from '../operation.ts';
 import { timeToLive } from '../option-fields.ts';
-import { optionalRead, optionalWrite } from '../optional-access.ts';
 import { oneEntry, pagesOf, type ReadPage } from '../pages.ts';
 import { lastValues, stringKeys } from '../set-many-entries.ts';
 import type * as api from '../store.ts';
@@ -33,6 +33,7 @@ import type { Key, StoreEntry, Value } from '../store.ts';
 import { deferError, noTtlToKeep, rejectSoon } from '../store-errors.ts';
 import { decodeAt } from '../stored-value.ts';
 import { incrementOf, setOf } from '../writes/write.ts';
+import type { EnclosingRun } from './enclosing.ts';
 import type { KeyLocker, Observation } from './key-locks.ts';
 import { openScan, PendingCalls, type Scan } from './pending-calls.ts';
 import { lockOfRange, type MergedKey, type RangeQuery, RangeRead, rangeQueryOf } from './range.ts';
@@ -48,14 +49,14 @@ const noOptions =
   'tx.delete() takes no options. For a conditional delete, read the key with tx.get() first.';
 
 /** The methods of `Transaction` are properties, because the callback may destructure `tx`. */
-export class TransactionRun implements api.Transaction {
+export class TransactionRun implements api.Transaction, EnclosingRun {
   readonly reads: Map<string, Observation> = new Map();
   readonly ranges: RangeRead[] = [];
   readonly writes: WriteBuffer;
-  /** The queue and the cache find this on `tx` (`features/shared/transactions.ts`). */
+  /** The queue and the cache find this on `tx` (`enclosing.ts`). */
   readonly pending: PendingCalls = new PendingCalls();
   readonly reader: RunReader;
-  /** The keys that were read only with `optionalRead`. */
+  /** The keys that were read only with `getOptional`. */
   #optional: Set<string> | undefined;
   readonly #engine: RunEngine;
   readonly #call: CheckedCall;
@@ -129,7 +130,7 @@ export class TransactionRun implements api.Transaction {
     const bytes = this.#keyOf(key);
     const expiry = checkOption(this.#engine.options.expiry, '', options);
     const encode = (): Write => this.#setOf(bytes, value, expiry);
-    if (mode === optionalWrite) this.writes.addOptional(nameOf(key, bytes), encode());
+    if (hooksOf(mode)?.isOptional) this.writes.addOptional(nameOf(key, bytes), encode());
     else this.writes.add(nameOf(key, bytes), encode);
   };
 
@@ -234,7 +235,7 @@ export class TransactionRun implements api.Transaction {
   /** Reads a key from the store unless the run has overwritten it, and then computes `result`. */
   #lookUp<T>(name: string, result: Result<T>, mode?: unknown): Promise<T> | T {
     const written = this.writes.get(name);
-    if (mode !== optionalRead) this.#optional?.delete(name);
+    if (!hooksOf(mode)?.isOptional) this.#optional?.delete(name);
     else if (!this.reads.has(name)) this.#optional = (this.#optional ?? new Set()).add(name);
     const needsStore = written === undefined || written.kind === 'increment';
     const observing = needsStore ? this.#observe(name) : undefined;

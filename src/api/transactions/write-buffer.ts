@@ -27,7 +27,7 @@ export class WriteBuffer implements Writes {
   requiredKeys: Set<string> | undefined;
   /** The size of the values, which counts as outstanding until `release`. */
   bytes = 0;
-  /** The keys that were set with `optionalWrite`. */
+  /** The keys that were set with `setOptional`. */
   #optional: Map<string, Write> | undefined;
   readonly #engine: RunEngine;
 

@@ -6,7 +6,9 @@
  * A scope ends with its callback. Work that the callback leaves behind still refers to the scope,
  * but no longer sees it.
  */
+
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
+import { threadState } from '../copies.ts';
 
 interface ThreadState {
   readonly storage: AsyncLocalStorage<Scope | undefined>;
@@ -15,14 +17,10 @@ interface ThreadState {
 }
 
 /** Each bundle of balsa has its own copy of this module, and they must see each other's scopes. */
-const stateKey = Symbol.for('balsa.scopes.1');
-
-if (!(stateKey in globalThis)) {
-  const value: ThreadState = { storage: new AsyncLocalStorage(), open: 0 };
-  Reflect.defineProperty(globalThis, stateKey, { value });
-}
-
-const thread: ThreadState = Reflect.get(globalThis, stateKey);
+const thread = threadState<ThreadState>('scopes', () => ({
+  storage: new AsyncLocalStorage(),
+  open: 0,
+}));
 
 export class Scope<Activity extends object = object> {
   /** What the callback is for, or `undefined` once it has ended. */

@@ -7,26 +7,16 @@
  * failure report (`simulatedObserver`). The hooks find the running simulation through a global, so
  * production code does not import the simulator, and ordinary store calls pay nothing for them.
  */
+import { threadState } from '../copies.ts';
 import { simulations } from '../time/real-timers.ts';
-
-const classesKey: unique symbol = Symbol.for('balsa.store-classes');
 
 /**
  * Returns the prototypes of all stores created in this thread, by any loaded copy of balsa. The
  * simulator uses them to intercept calls on real stores.
  */
 export function storeClasses(): Set<object> {
-  const shared = globalThis as { [classesKey]?: Set<object> };
-  if (shared[classesKey] === undefined) {
-    Object.defineProperty(globalThis, classesKey, { value: new Set(), configurable: true });
-  }
-  return shared[classesKey] as Set<object>;
+  return threadState('store classes', () => new Set());
 }
-
-/** The `target` with which `connect` asks for a store that is already open. */
-export const runningStore: unique symbol = Symbol.for('balsa.running-store');
-/** The `target` that `createCluster` passes. */
-export const newCluster: unique symbol = Symbol.for('balsa.new-cluster');
 
 /**
  * Returns the simulated store for these options and this directory or address. Returns `undefined`

@@ -13,21 +13,17 @@
  * balsa's own simulator (`balsa/test`) virtualizes timers that are created by simulated code, so
  * the functions here leave the simulation before they create a timer.
  */
+
 import timers from 'node:timers';
 import { scheduler } from 'node:timers/promises';
 import { runInThisContext } from 'node:vm';
+import { coveredKey, simulationsKey } from '../copies.ts';
 
 /**
  * The real `process` object. Jest gives test files a copy, which receives neither events from other
  * threads nor the `exit` event.
  */
 export const mainProcess: NodeJS.Process = runInThisContext('process');
-
-/** The key of a global that is set while a simulation is running, by any loaded copy of balsa. */
-export const simulationsKey: unique symbol = Symbol.for('balsa.simulations');
-
-/** When a simulation replaces a function, the replacement holds the original under this key. */
-export const coveredKey: unique symbol = Symbol.for('balsa.covered');
 
 export interface Simulations {
   /** Runs `run` outside the simulation, even if the caller is simulated code. */

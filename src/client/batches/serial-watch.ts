@@ -6,6 +6,7 @@
  * The write is recognized by its abort signal, because only calls with the same signal share a
  * batch.
  */
+import { hooksOf, withHooks } from '../../api/hooks.ts';
 
 /** The identity of a batch, as it appears in the batch's header in the log. */
 export interface BatchId {
@@ -13,20 +14,15 @@ export interface BatchId {
   readonly firstSerial: number;
 }
 
-/** A registered symbol, because the caller may be in the package's other build (ESM or CommonJS). */
-const listenerKey = Symbol.for('balsa.serialListener');
-
-type WatchedSignal = AbortSignal & { readonly [listenerKey]?: (id: BatchId) => void };
-
 /**
  * Returns a signal, which never aborts, to pass to one write. `listener` is called before the write
  * is sent, and again if the write is resent under a new serial number.
  */
 export function watchSerial(listener: (id: BatchId) => void): AbortSignal {
-  return Object.assign(new AbortController().signal, { [listenerKey]: listener });
+  return withHooks(new AbortController().signal, { onSerial: listener });
 }
 
 /** Reports that the batch of the calls with this signal has been given its serial numbers. */
 export function reportSerial(signal: AbortSignal, id: BatchId): void {
-  (signal as WatchedSignal)[listenerKey]?.(id);
+  hooksOf(signal)?.onSerial?.(id);
 }

@@ -10,7 +10,7 @@
  * single `get` or `set`.
  */
 import type { BasicStore, CodecName, Store, Value } from '../../for-features.ts';
-import { applyToJson } from '../shared/to-json.ts';
+import { applyToJson } from '../../for-features.ts';
 import type { CacheNames, PlainEntries } from './entries/entries.ts';
 import { type KeyLayout, type KeyLayouts, layoutsOfKey, storeKeyOf } from './keyv-layouts.ts';
 import {

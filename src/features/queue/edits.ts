@@ -11,12 +11,7 @@
  * user's transaction.
  */
 
-import {
-  optionalRead,
-  type Transaction,
-  type Value,
-  type WriteResult,
-} from '../../for-features.ts';
+import { getOptional, type Transaction, type WriteResult } from '../../for-features.ts';
 import { checkSameStore } from '../shared/arguments.ts';
 import { renamed, reserve, shrinkToFit, writeChange } from './changes.ts';
 import { raiseHintsFor } from './groups/hints.ts';
@@ -171,11 +166,10 @@ async function holderWithin(
   jobStore: JobStore,
   id: string,
 ): Promise<StoredJob | 'other' | undefined> {
-  const reader: { get(key: string, mode?: symbol): Promise<Value> } = tx;
   const pointer = `${jobStore.prefix}id/${id}`;
   const places = candidatePathsOf(id).map((path) => jobStore.prefix + path);
   const keys = [pointer, jobStore.prefix + successorPath + id, ...places];
-  const values = await Promise.all(keys.map((key) => reader.get(key, optionalRead)));
+  const values = await Promise.all(keys.map((key) => getOptional(tx, key)));
   if (values[0] !== undefined && jobStore.failedPathIn(values[0])) {
     const { job, successor } = await findWithin(tx, jobStore, id);
     return successor || (job && job.state !== 'failed') ? 'other' : job;

@@ -1,6 +1,5 @@
 /** `PermanentError`, which a job queue handler throws to fail its job without further retries. */
-
-const brand: unique symbol = Symbol.for('balsa.permanent-error');
+import { permanentErrorKey } from '../../base/copies.ts';
 
 /**
  * An error that a job handler throws to fail its job immediately, without further retries.
@@ -13,7 +12,7 @@ export class PermanentError extends Error {
   constructor(message?: string, options?: { readonly cause?: unknown }) {
     super(message, options);
     this.name = 'PermanentError';
-    Object.defineProperty(this, brand, { value: true });
+    Object.defineProperty(this, permanentErrorKey, { value: true });
   }
 }
 
@@ -22,5 +21,5 @@ export class PermanentError extends Error {
  * `instanceof`, because `import` and `require` load separate copies of balsa.
  */
 export function isPermanent(thrown: unknown): boolean {
-  return brand in Object(thrown);
+  return permanentErrorKey in Object(thrown);
 }

@@ -12,12 +12,12 @@ import { isRaftError, RaftError, tryOrUndefined } from '../../base/errors.ts';
 import { inspectText } from '../../base/print/inspect-text.ts';
 import {
   type Codec,
+  encodeWithToJson,
   jsonToBytes,
   plainBytesOf,
   strictJsonToBytes,
   type Value,
 } from '../../for-features.ts';
-import { encodeWithToJson } from '../shared/to-json.ts';
 import type { StoreTraits } from '../shared/traits.ts';
 import type { CheckedJob } from './options.ts';
 import type { JobError } from './types/index.ts';

@@ -7,13 +7,7 @@
 
 import { tryOrUndefined } from '../../base/errors.ts';
 import { unscoped } from '../../base/runtime/scope.ts';
-import {
-  orRejected,
-  type PendingCalls,
-  refuseInTransaction,
-  reportedInfoOf,
-  transactionOn,
-} from '../../for-features.ts';
+import { orRejected, pendingCallsOf, refuseInTransaction } from '../../for-features.ts';
 import type { StoreTraits } from './traits.ts';
 
 /** Makes a call whose unvalidated `options` may have a `tx`. */
@@ -38,11 +32,4 @@ export function withoutTransaction<T>(
     refuseInTransaction(client, method, advice);
     return unscoped(call);
   });
-}
-
-/** For a wrapper around `tx`, returns the calls of the enclosing transaction. */
-export function pendingCallsOf(tx: object): PendingCalls | undefined {
-  const { pending } = tx as { readonly pending?: PendingCalls };
-  if (typeof pending?.settle === 'function') return pending;
-  return Object(transactionOn(reportedInfoOf(tx)?.client)).pending;
 }

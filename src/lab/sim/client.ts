@@ -8,6 +8,7 @@
  */
 
 import type { ActorId } from '../../actor/space.ts';
+import { simulatedKey } from '../../base/copies.ts';
 import type { MemberTable } from '../../base/memory/member-table.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { Clock, Timer, TimerOptions } from '../../base/time/clock.ts';
@@ -67,12 +68,6 @@ export interface SimClientOptions {
   /** See `ClientSetup`. */
   readonly engine?: ClientSetup['engine'];
 }
-
-/**
- * A property key that marks the clock of a simulated store. The symbol is registered globally, so
- * that every copy of balsa in the process recognizes it.
- */
-export const simulatedKey: unique symbol = Symbol.for('balsa.simulated');
 
 export class SimClient {
   readonly id: string;

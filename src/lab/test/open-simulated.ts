@@ -5,9 +5,9 @@
  */
 
 import { resolve } from 'node:path';
+import { newCluster, runningStore } from '../../base/copies.ts';
 import { isAddress } from '../../base/options/address.ts';
 import { checkOption, flag, type Option, optionError } from '../../base/options/options.ts';
-import { newCluster, runningStore } from '../../base/runtime/simulated.ts';
 import type { Client } from '../../client/client.ts';
 import { checkDirectoryName, withoutMemoryName } from '../../cluster/data-dir-names.ts';
 import { clusterOptions } from '../../cluster/options.ts';

@@ -1,11 +1,11 @@
 /** Sets up the simulated etcd inside one run of `simulate({ faults: 'none', size: 1 })`. */
 
+import { simulatedKey } from '../../../src/base/copies.ts';
 import { Prng } from '../../../src/base/prng.ts';
 import { type Clock, sleep } from '../../../src/base/time/clock.ts';
 import { type EtcdLimits, etcdLimits } from '../../../src/etcd/limits.ts';
 import type { EtcdOptions } from '../../../src/etcd/options.ts';
 import type { EtcdStore } from '../../../src/etcd/store.ts';
-import { simulatedKey } from '../../../src/lab/sim/client.ts';
 import { current } from '../../../src/lab/test/ambient/context.ts';
 import type { Sim } from '../../../src/lab/test/sim.ts';
 import type { Stage } from '../../generated/stage.ts';

@@ -9,11 +9,11 @@
 import assert from 'node:assert';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { writtenBytes } from '../../../benchmarks/jobs/cache-writes.ts';
+import { usageOf } from '../../../src/api/store-usage.ts';
 import { shrinkCaches } from '../../../src/features/cache/capacity/store-share.ts';
 import { UsageCounters } from '../../../src/features/cache/format/usage-counters.ts';
 import { openCache } from '../../../src/features/cache/index.ts';
 import { cacheOverviewOf, spaceOf } from '../../../src/features/cache/overview.ts';
-import { usageOf } from '../../../src/features/shared/usage.ts';
 import { connect, openStore } from '../../../src/index.ts';
 import { directoryOf } from '../../support/directory.ts';
 import { soak, test } from '../../support/soak.ts';

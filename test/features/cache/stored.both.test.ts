@@ -6,12 +6,12 @@
  * `fixtures/stored/` contains the stored values for each codec, encoded as Latin-1.
  */
 import { readFileSync } from 'node:fs';
+import { usageOf } from '../../../src/api/store-usage.ts';
 import { shrinkCaches } from '../../../src/features/cache/capacity/store-share.ts';
 import { UsageCounters } from '../../../src/features/cache/format/usage-counters.ts';
 import { openCache } from '../../../src/features/cache/index.ts';
 import { readConvertedCounters } from '../../../src/features/cache/old-layout.ts';
 import { spaceOf } from '../../../src/features/cache/overview.ts';
-import { usageOf } from '../../../src/features/shared/usage.ts';
 import { codecs } from '../../../src/protocol/codecs.ts';
 import { soak, test } from '../../support/soak.ts';
 import { cacheOf, hitsOf, keysOf, setAll, storedBytes, storeOf } from './helpers.ts';

@@ -7,7 +7,7 @@
  */
 
 import { sleep, systemClock } from '../../../base/time/clock.ts';
-import { usageOf } from '../../shared/usage.ts';
+import { usageOf } from '../../../for-features.ts';
 import type { OpenedStore } from '../namespace.ts';
 import type { Reader } from './reader.ts';
 import type { Scope } from './scope.ts';

@@ -6,14 +6,7 @@
  */
 
 import { isRaftError } from '../../../base/errors.ts';
-import {
-  byPage,
-  type PagedEntries,
-  type ReadRange,
-  type Store,
-  type StoreEntry,
-  withoutValues,
-} from '../../../for-features.ts';
+import { entryPages, type Store, type StoreEntry } from '../../../for-features.ts';
 import type { StoredRecord } from '../format/record.ts';
 import { type CacheSpace, requestBytesOf } from '../format/space.ts';
 
@@ -48,7 +41,8 @@ export function pagesOf(
   store: Store = space.store,
 ): AsyncGenerator<ScannedRecord[]> {
   return pagesFrom(space, paths, {
-    read: (range) => store.entries(range),
+    store,
+    needsValues: true,
     itemOf: (entry) => scannedOf(space, entry),
   });
 }
@@ -58,9 +52,9 @@ export function listedPagesOf(
   space: CacheSpace,
   paths: readonly [string, string],
 ): AsyncGenerator<RecordVersion[]> {
-  const { store } = space;
   return pagesFrom(space, paths, {
-    read: (range) => Reflect.apply(store.entries, store, [range, undefined, withoutValues]),
+    store: space.store,
+    needsValues: false,
     itemOf: ({ key, revision }) => ({ key, revision, bytes: 0 }),
   });
 }
@@ -71,21 +65,22 @@ export function scannedOf(space: CacheSpace, { key, value, revision }: StoreEntr
 }
 
 interface PageSource<T> {
-  readonly read: (range: ReadRange) => PagedEntries;
+  readonly store: Store;
+  readonly needsValues: boolean;
   readonly itemOf: (entry: StoreEntry) => T;
 }
 
 async function* pagesFrom<T extends RecordRef>(
   { keys: { prefix, state }, limits }: CacheSpace,
   [from, to]: readonly [string, string],
-  { read, itemOf }: PageSource<T>,
+  { store, needsValues, itemOf }: PageSource<T>,
 ): AsyncGenerator<T[]> {
   let [page, bytesOfPage]: [T[], number] = [[], 0];
   for (let gt = prefix + from; ;) {
     try {
       // `prefix` is included because `simulate` uses it to recognize the cache's calls.
-      const found = read({ prefix, gt, lt: prefix + to });
-      for await (const { entries } of found[byPage]?.() ?? oneByOne(found)) {
+      const range = { prefix, gt, lt: prefix + to };
+      for await (const { entries } of entryPages(store, range, { needsValues })) {
         for (const entry of entries) {
           gt = entry.key;
           if (gt[prefix.length] === state[prefix.length]) continue;
@@ -103,10 +98,6 @@ async function* pagesFrom<T extends RecordRef>(
       if (!isRaftError(error, 'RAFT_COMPACTED')) throw error;
     }
   }
-}
-
-async function* oneByOne(found: PagedEntries): AsyncGenerator<{ entries: StoreEntry[] }> {
-  for await (const entry of found) yield { entries: [entry] };
 }
 
 /**

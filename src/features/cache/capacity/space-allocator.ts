@@ -16,8 +16,8 @@
 
 import { isRaftError } from '../../../base/errors.ts';
 import type { ExpiryOptions } from '../../../for-features.ts';
+import { type Usage, usageOf } from '../../../for-features.ts';
 import { nowMs } from '../../shared/ambient.ts';
-import { type Usage, usageOf } from '../../shared/usage.ts';
 import { checkConflicts, pause } from '../backoff.ts';
 import { recordOf } from '../format/record.ts';
 import type { CacheSpace } from '../format/space.ts';

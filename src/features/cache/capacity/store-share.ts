@@ -9,8 +9,8 @@
 
 import { isRaftError } from '../../../base/errors.ts';
 import type { Store } from '../../../for-features.ts';
+import { type Usage, usageOf } from '../../../for-features.ts';
 import { startBackgroundTimer } from '../../shared/ambient.ts';
-import { type Usage, usageOf } from '../../shared/usage.ts';
 import type { CacheSpace } from '../format/space.ts';
 import { UsageCounters, usageCountersBytes } from '../format/usage-counters.ts';
 import { readConvertedCounters } from '../old-layout.ts';

@@ -8,6 +8,7 @@
 import { isUint8Array } from 'node:util/types';
 import { isRaftError, tryOrUndefined } from '../../../base/errors.ts';
 import {
+  applyToJson,
   bufferOf,
   checkBytes,
   checkValueSize,
@@ -19,7 +20,6 @@ import {
   type Value,
   valueToBytes,
 } from '../../../for-features.ts';
-import { applyToJson } from '../../shared/to-json.ts';
 
 /**
  * How a payload is decoded:

@@ -16,10 +16,10 @@ import { describe, optionError } from '../../../base/options/options.ts';
 import { activitiesIn, Scope } from '../../../base/runtime/scope.ts';
 import {
   type Activity,
+  type EnclosingRun,
   enclosing,
   isSameStore,
   type Load,
-  type TransactionRun,
   type Value,
 } from '../../../for-features.ts';
 import type { CacheSpace } from '../format/space.ts';
@@ -53,7 +53,7 @@ export class LoadContext {
   /** The scope of the call of `getOrLoad`. */
   readonly #caller: Scope | undefined;
   /** The enclosing transactions, of any store. */
-  readonly #runs: TransactionRun[] = [];
+  readonly #runs: EnclosingRun[] = [];
   /** The enclosing loads that are inside all of those transactions. */
   readonly #loads: Load[] = [];
   #isInLock = false;
@@ -61,7 +61,7 @@ export class LoadContext {
   constructor(space: CacheSpace, caller: Scope | undefined) {
     this.#space = space;
     this.#caller = caller;
-    for (const one of activitiesIn<Activity<TransactionRun>>(caller)) {
+    for (const one of activitiesIn<Activity<EnclosingRun>>(caller)) {
       if (one.kind === 'transaction') this.#runs.push(one.run);
       if (one.kind === 'lock') this.#isInLock = true;
       if (one.kind === 'load' && this.#runs.length === 0) this.#loads.push(one);

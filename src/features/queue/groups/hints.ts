@@ -17,13 +17,7 @@
  * until then a job with a lower priority may start first.
  */
 
-import {
-  failureOf,
-  optionalRead,
-  optionalWrite,
-  type Transaction,
-  type Value,
-} from '../../../for-features.ts';
+import { failureOf, getOptional, setOptional, type Transaction } from '../../../for-features.ts';
 import { reserve } from '../changes.ts';
 import type { JobStore, StoredJob } from '../job-store.ts';
 import { fencePath, priorityIn, priorityMax } from '../keys.ts';
@@ -41,15 +35,6 @@ export interface Hints {
 
 const noHints: Hints = { priority: 0, hasLateJobs: false };
 const hintsPath = 'meta/hints';
-
-/**
- * A transaction, with the extra `mode` arguments that keep a key from counting against its size
- * limits.
- */
-interface OptionalAccess {
-  get(key: string, mode: symbol): Promise<Value>;
-  set(key: string, value: Value, options: undefined, mode: symbol): void;
-}
 
 /**
  * The hints that each run of a transaction has written, by key. A transaction cannot read its
@@ -98,7 +83,7 @@ async function raise(
 /**
  * Raises the hints inside a user's transaction, so that a rollback leaves no key behind. A
  * transaction reads the key only if it has to raise the hints, so other transactions cannot
- * conflict on it.
+ * conflict on it. The accesses are optional, so they never push the transaction over its limits.
  */
 export async function raiseHintsWithin(
   tx: Transaction,
@@ -107,16 +92,15 @@ export async function raiseHintsWithin(
 ): Promise<void> {
   if (covers(noHints, wanted) || covers(await readHints(jobStore), wanted)) return;
   const { prefix, records } = jobStore;
-  const access: OptionalAccess = tx;
   const key = prefix + hintsPath;
-  const stored = await access.get(key, optionalRead);
+  const stored = await getOptional(tx, key);
   const written = hintsByTransaction.get(tx) ?? new Map<string, Hints>();
   const old = written.get(key) ?? (stored ? records.fromValue<Hints>(stored) : noHints);
   if (covers(old, wanted)) return;
   const hints = raised(old, wanted);
   hintsByTransaction.set(tx, written.set(key, hints));
-  access.set(key, records.toValue(hints), undefined, optionalWrite);
-  access.set(prefix + fencePath, records.toValue(''), undefined, optionalWrite);
+  setOptional(tx, key, records.toValue(hints));
+  setOptional(tx, prefix + fencePath, records.toValue(''));
 }
 
 function covers(hints: Hints, { priority = 0, hasLateJobs = false }: Partial<Hints>): boolean {

@@ -19,10 +19,14 @@
 import { callback, checkOption } from '../../../base/options/options.ts';
 import { runInScope, type Scope } from '../../../base/runtime/scope.ts';
 import { onAbort } from '../../../base/time/on-abort.ts';
-import { asJoined, outcomeClaimedBy, type Transaction } from '../../../for-features.ts';
+import {
+  asJoined,
+  outcomeClaimedBy,
+  pendingCallsOf,
+  type Transaction,
+} from '../../../for-features.ts';
 import { nowMs, startRealTimer } from '../../shared/ambient.ts';
 import { checkCallOptions } from '../../shared/arguments.ts';
-import { pendingCallsOf } from '../../shared/transactions.ts';
 import { isStoreFull, moved, noReserve, reserve, shrinkToFit } from '../changes.ts';
 import type { JobStore, StoredJob } from '../job-store.ts';
 import { timeIn } from '../keys.ts';

@@ -25,20 +25,16 @@
  *   simulator processes its next timer, message or node iteration.
  * - An unhandled rejection does not fail the seed if the promise gets a handler later in the seed.
  */
+
 import { AsyncResource, createHook, executionAsyncResource } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';
+import { simulatedKey, simulationsKey } from '../../../base/copies.ts';
 import { isNodeJs } from '../../../base/runtime/engine.ts';
 import { mainProcess } from '../../../base/time/clock.ts';
 import { areTimersFake } from '../../../base/time/fake-time.ts';
-import { type Simulations, simulations, simulationsKey } from '../../../base/time/real-timers.ts';
+import { type Simulations, simulations } from '../../../base/time/real-timers.ts';
 import { clockAndRandomFunctions, dateClass } from './clocks-and-random.ts';
-import {
-  current,
-  type SimulationContext,
-  simulationContextKey,
-  type TaggedResource,
-  within,
-} from './context.ts';
+import { current, type SimulationContext, type TaggedResource, within } from './context.ts';
 import { timerFunctions } from './fakes.ts';
 import { ProxySet, proxyPermanently, unlessProxied } from './global-proxies.ts';
 import { LiveStores } from './live-stores.ts';
@@ -161,7 +157,7 @@ class Installation implements Simulations {
     // Refreshing an existing real timer also calls this hook, and must not change the timer's
     // owner.
     if (type === 'Timeout' && typeof (resource as NodeTimeout)._idleStart === 'number') return;
-    resource[simulationContextKey] = simulationContext;
+    resource[simulatedKey] = simulationContext;
     if (type === 'PROMISE') simulationContext.onPromise?.(id);
     if (type === 'PROMISE' || resource instanceof AsyncResource) return;
     try {
@@ -181,7 +177,7 @@ class Installation implements Simulations {
    */
   #beforeCallback(): void {
     const resource: TaggedResource = executionAsyncResource();
-    if (resource[simulationContextKey] !== undefined) {
+    if (resource[simulatedKey] !== undefined) {
       if (!this.#areProxiesInstalled) this.cover();
     } else if ('callback' in resource || resource instanceof AsyncResource) {
       // Leave the proxies in place for a tick or an `AsyncResource` scope. The simulation's driver
@@ -205,7 +201,7 @@ function divertRejections(): Disposable {
     const [event] = args;
     const isRejection = event === 'unhandledRejection' || event === 'rejectionHandled';
     const promise = isRejection && simulations() ? (args.at(-1) as TaggedResource) : undefined;
-    const simulationContext = promise?.[simulationContextKey];
+    const simulationContext = promise?.[simulatedKey];
     if (!promise || !simulationContext) return Reflect.apply(emit, this, args);
     if (event === 'unhandledRejection') simulationContext.unhandled.set(promise, args[1]);
     else simulationContext.unhandled.delete(promise);

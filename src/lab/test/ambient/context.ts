@@ -6,7 +6,9 @@
  * to each new resource. `AsyncLocalStorage` propagates values in the same way, but it cannot tell
  * which context a rejected promise belongs to, and it would need a second hook.
  */
+
 import { executionAsyncResource } from 'node:async_hooks';
+import { simulatedKey } from '../../../base/copies.ts';
 
 /**
  * The environment of one simulated process. A run has one for the test function and one for each
@@ -61,32 +63,26 @@ export interface SimulationContext {
 }
 
 /**
- * The property under which an async resource stores its context. All copies of balsa in a process
- * use the same key.
- */
-export const simulationContextKey: unique symbol = Symbol.for('balsa.surroundings');
-
-/**
  * An async resource, such as a promise, a timer or an I/O request, that may be tagged with a
  * context.
  */
 export interface TaggedResource {
-  [simulationContextKey]?: SimulationContext | undefined;
+  [simulatedKey]?: SimulationContext | undefined;
 }
 
 /** Returns the context of the running code, or `undefined` if the code is not simulated. */
 export function current(): SimulationContext | undefined {
-  return (executionAsyncResource() as TaggedResource)[simulationContextKey];
+  return (executionAsyncResource() as TaggedResource)[simulatedKey];
 }
 
 /** Runs `run`, and all asynchronous work that it starts, in this context. */
 export function within<T>(simulationContext: SimulationContext | undefined, run: () => T): T {
   const resource: TaggedResource = executionAsyncResource();
-  const outer = resource[simulationContextKey];
-  resource[simulationContextKey] = simulationContext;
+  const outer = resource[simulatedKey];
+  resource[simulatedKey] = simulationContext;
   try {
     return run();
   } finally {
-    resource[simulationContextKey] = outer;
+    resource[simulatedKey] = outer;
   }
 }

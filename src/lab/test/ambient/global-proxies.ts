@@ -6,8 +6,10 @@
  * redirects only calls from simulated code, and passes all others through. It is therefore harmless
  * if someone saves a proxy, or puts one back after the simulation has ended.
  */
+
 import { promisify } from 'node:util';
-import { coveredKey, simulations } from '../../../base/time/real-timers.ts';
+import { coveredKey } from '../../../base/copies.ts';
+import { simulations } from '../../../base/time/real-timers.ts';
 import { current, type SimulationContext } from './context.ts';
 import type { Callback } from './timers.ts';
 

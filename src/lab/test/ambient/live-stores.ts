@@ -6,10 +6,11 @@
  * The check, called the _guard_, patches the prototypes of the store classes only while a
  * simulation is running, so it costs nothing at other times.
  */
+
 import { methodsWhere } from '../../../api/method-table.ts';
+import { simulatedKey } from '../../../base/copies.ts';
 import { RaftError } from '../../../base/errors.ts';
 import { storeClasses } from '../../../base/runtime/simulated.ts';
-import { simulatedKey } from '../../sim/client.ts';
 import { callText } from '../calls/call.ts';
 import { callSiteOf } from '../calls/call-site.ts';
 import { current } from './context.ts';

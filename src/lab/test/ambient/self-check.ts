@@ -6,9 +6,10 @@
  * The check creates a timeout, an interval and an immediate in a minimal simulation context, fires
  * them manually, and verifies that clearing works and that promises inherit the context.
  */
+import { simulatedKey } from '../../../base/copies.ts';
 import { RaftError } from '../../../base/errors.ts';
 import { inside } from './ambient.ts';
-import { type SimulationContext, simulationContextKey, type TaggedResource } from './context.ts';
+import type { SimulationContext, TaggedResource } from './context.ts';
 
 /**
  * Throws `RAFT_SIMULATION_FAILED` if timers cannot be moved to virtual time. Requires
@@ -56,7 +57,7 @@ class Trial implements SimulationContext {
       clearInterval(interval);
       clearImmediate(immediate);
     }
-    const isFollowed = (Promise.resolve() as TaggedResource)[simulationContextKey] === this;
+    const isFollowed = (Promise.resolve() as TaggedResource)[simulatedKey] === this;
     // Each timer contributes its delay and its argument. The final 1 is the rescheduled interval.
     const isInOrder = seen.join() === '20,timeout,30,interval,0,immediate,1';
     return isFollowed && isInOrder && this.#timers.size === 0 && this.error === undefined;

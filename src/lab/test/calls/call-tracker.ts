@@ -13,7 +13,7 @@
 
 import { transactionOn } from '../../../api/call-context.ts';
 import { codecs } from '../../../api/codec.ts';
-import { lateWritesOf } from '../../../api/late-writes.ts';
+import { lateWritesOf } from '../../../api/hooks.ts';
 import type { Lease } from '../../../api/store.ts';
 import { outcomeClaimedBy } from '../../../api/write-outcome.ts';
 import { isRaftError, RaftError } from '../../../base/errors.ts';

@@ -7,29 +7,17 @@
  * keeps the built-in types that the codec can store, such as `Date`, `URL`, `Map` and `Buffer`.
  */
 import { isProxy } from 'node:util/types';
-import { isRaftError, tryOrUndefined } from '../../base/errors.ts';
-import { isPlain } from '../../base/options/fields.ts';
-import {
-  checkValueSize,
-  customToJsonOf,
-  dataFieldsOf,
-  errorNames,
-  errorOf,
-  hiddenFieldsOf,
-  keysOfArray,
-  kindOf,
-  levelsMax,
-  mapKey,
-  notCloneable,
-  type ObjectKind,
-  type PathStep,
-  rejectInstance,
-  setHidden,
-  setProperty,
-  toJsonAdvice,
-  type Value,
-  valueToBytes,
-} from '../../for-features.ts';
+import { isRaftError, tryOrUndefined } from '../base/errors.ts';
+import { isPlain } from '../base/options/fields.ts';
+import { keysOfArray } from './encoding/array-keys.ts';
+import { levelsMax } from './encoding/byte-reader.ts';
+import { kindOf, type ObjectKind } from './encoding/kind.ts';
+import { errorOf, setHidden, setProperty } from './encoding/parts.ts';
+import { errorNames } from './encoding/structured-format.ts';
+import { dataFieldsOf, hiddenFieldsOf } from './encoding/structured-writer.ts';
+import { customToJsonOf, rejectInstance, toJsonAdvice } from './encoding/supported.ts';
+import { checkValueSize, mapKey, notCloneable, type PathStep } from './encoding/value-errors.ts';
+import { type Value, valueToBytes } from './value.ts';
 
 /**
  * Returns a copy of `value` in which each object with a custom `toJSON` is replaced by the result

@@ -2,7 +2,7 @@
  * Reads how full a store is. The cache and the socket.io adapter use this to limit their own data,
  * so that it does not crowd out the application's.
  */
-import type { BasicStore } from '../../for-features.ts';
+import type { BasicStore } from './store.ts';
 
 export interface Usage {
   readonly storeBytes: number;
