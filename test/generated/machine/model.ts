@@ -4,6 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import type { Clients } from '../clients.ts';
 import { type History, lineOf, type Made, timesOf } from '../history.ts';
 import { messages } from '../messages.ts';
 import { valueBytesMax } from './calls.ts';
@@ -17,6 +18,8 @@ interface Applied {
 /** A tolerance, because the store rounds deadlines and the program rounds its times. */
 const slackMs = 20;
 
+type Releases = Pick<Clients, 'isMixed'>;
+
 const argumentOf = ({ call }: Made) => call.args[0];
 const onceOf = ({ call }: Made) => call.options.once;
 const ttlOf = (made: Made): number => onceOf(made).ttlMs ?? 86_400_000;
@@ -27,7 +30,12 @@ function keyOf(made: Made): string | undefined {
   return once?.session ? `serial ${once.serial}` : (once?.key ?? once);
 }
 
-export function verifyMachine(history: History, name: string, rows: Applied['row'][]): void {
+export function verifyMachine(
+  history: History,
+  name: string,
+  rows: Applied['row'][],
+  releases: Releases = {},
+): void {
   const calls = history.calls.filter(({ call }) => call.handle === name && call.options);
   const byId = new Map(calls.filter(isSubmit).map((made) => [argumentOf(made).id, made]));
   const applied = rows.map((row) => ({ row, made: byId.get(row.id) }));
@@ -42,7 +50,7 @@ export function verifyMachine(history: History, name: string, rows: Applied['row
     check(
       made,
       isSubmit(made)
-        ? (problemOfError(made, calls) ?? problemOfSubmit(made, applied))
+        ? (problemOfError(made, calls) ?? problemOfSubmit(made, applied, releases))
         : problemOfQuery(made, applied, calls),
     );
   }
@@ -63,11 +71,13 @@ function problemOfOrder(before: Made, made: Made): string | undefined {
     : undefined;
 }
 
-function problemOfSubmit(made: Made, applied: Applied[]): string | undefined {
+function problemOfSubmit(made: Made, applied: Applied[], releases: Releases): string | undefined {
+  // The previous release does not notice that another command has a used serial number.
+  const isUncompared = releases.isMixed && made.call.options?.once?.session !== undefined;
   const { kind, result, done, message, isRepeat = false } = made.outcome;
   const own = applied.find((one) => one.made === made);
   const firsts = applied.filter((one) => mayRepeat(made, one.made));
-  const sources = own ? [own] : firsts.filter((one) => !conflicts(made, one.made));
+  const sources = own ? [own] : firsts.filter((one) => isUncompared || !conflicts(made, one.made));
   if (own && (kind === 'rejected' || done === false)) return 'applied, although it was refused';
   if (
     messages.resultLost.test(message) &&

@@ -49,7 +49,7 @@ function programOf({ dice, clients, history, look }: Run): Program {
     rest: () => true,
     async verify() {
       for (const handle of machineNames) {
-        verifyMachine(history, handle, await look('machine.rows', [], { handle }));
+        verifyMachine(history, handle, await look('machine.rows', [], { handle }), clients);
       }
     },
   };
