@@ -25,7 +25,6 @@ export type {
   LeaseId,
   MoveResult,
   ReadOptions,
-  ReadRange,
   SetOptions,
   Store,
   StoreEntry,

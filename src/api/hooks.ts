@@ -30,7 +30,7 @@ interface Hooks {
   readonly onSerial?: (id: { readonly clientId: number; readonly firstSerial: number }) => void;
 }
 
-export interface EntryPage {
+interface EntryPage {
   readonly entries: readonly StoreEntry[];
 }
 
@@ -54,7 +54,7 @@ export function lateWritesOf(client: object | undefined, ...prefixes: string[]):
   return late;
 }
 
-const optional = /* @__PURE__ */ withHooks({}, { isOptional: true });
+const optional = withHooks({}, { isOptional: true });
 
 /**
  * Reads a key without letting it push the transaction over its size limits. The commit checks the
