@@ -201,7 +201,7 @@ test.serial(
       t.notRegex(output, /has passed/);
     }
     t.regex(editing.output, /the commit is unchanged:\n M package\.json/);
-    t.regex(edited.output, /M package\.json\n.*Commit or stash/);
+    t.regex(edited.output, /M package\.json\n.*Commit or stash/s);
     t.is(edited.called, '');
   },
 );
