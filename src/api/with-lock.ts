@@ -60,7 +60,8 @@ export async function withLock<T>(
       })
     : undefined;
   const release = async (): Promise<void> => {
-    if (held.writes.size > 0) await Promise.allSettled(held.writes);
+    // Pass an array, because the `allSettled` of zone.js treats a set as empty.
+    if (held.writes.size > 0) await Promise.allSettled([...held.writes]);
     // Ignore a failure: the work is done, and the lock is released as soon as the store is
     // reachable.
     await lock.release().catch(() => undefined);

@@ -4,6 +4,7 @@
  * zone.js and bluebird replace the global `Promise`, while async functions still return native
  * promises. Under Jest, promises from Node.js belong to another realm. `instanceof Promise` is
  * therefore unreliable, and the global `Promise` may have different static methods and timing.
+ * Always pass an array to `Promise.all` and similar methods: zone.js treats a set as empty.
  */
 
 /** Whether `await` would wait for the value. */

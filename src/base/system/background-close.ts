@@ -37,7 +37,7 @@ export function closeInBackground(descriptor: number): Promise<void> {
 
 /** Resolves when all descriptors that this thread has passed to `closeInBackground` are closed. */
 export async function backgroundCloses(): Promise<void> {
-  while (pending.size > 0) await Promise.all(pending);
+  while (pending.size > 0) await Promise.all([...pending]);
 }
 
 /** Synchronously closes the descriptors whose `fstat` request has not returned yet. */

@@ -44,7 +44,7 @@ export class WatchStarts {
     const limitMs = Math.min(waitMsMax, timeoutMs / 2);
     const endMs = clock.nowMs() + limitMs;
     const alarms = signal ? { signal } : {};
-    await sleep(clock, limitMs, { ...alarms, until: Promise.all(this.#opening) });
+    await sleep(clock, limitMs, { ...alarms, until: Promise.all([...this.#opening]) });
     const leftMs = Math.min(endMs, this.#caughtUpAtMs) - clock.nowMs();
     if (leftMs > 0) await sleep(clock, leftMs, alarms);
   }

@@ -27,6 +27,6 @@ export class KeyQueues {
 
   /** Resolves when all tasks queued so far, for any key, have finished. */
   async allDrained(): Promise<void> {
-    await Promise.all(this.#tails.values());
+    await Promise.all([...this.#tails.values()]);
   }
 }
