@@ -13,7 +13,8 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
 }
 
 /** An async function returns a native promise, even if the global `Promise` has been replaced. */
-const NativePromise = (async () => {})().constructor as PromiseConstructor;
+export const NativePromise: PromiseConstructor = (async () => {})()
+  .constructor as PromiseConstructor;
 
 /** Calls the native `Promise.withResolvers`, which bluebird does not have. */
 export function withResolvers<T = void>(): PromiseWithResolvers<T> {

@@ -9,6 +9,7 @@
 
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { threadState } from '../copies.ts';
+import { NativePromise } from './promises.ts';
 
 interface ThreadState {
   readonly storage: AsyncLocalStorage<Scope | undefined>;
@@ -49,7 +50,8 @@ export class Scope<Activity extends object = object> {
 
   #enter<Given, T>(code: (given: Given) => T, given: Given): Promise<Awaited<T>> {
     thread.storage.enterWith(this);
-    return Promise.resolve(code(given));
+    // bluebird's promise would report the result a turn of the event loop late.
+    return NativePromise.resolve(code(given));
   }
 }
 
