@@ -16,7 +16,7 @@ import { type Embedded, embed, type Source } from './embedded.ts';
 import { type Entry, entries } from './entries.ts';
 import { noticeFile } from './notices.ts';
 import { buildPages } from './pages.ts';
-import { splitForCommonJs, withWholeLibrary } from './shared-code.ts';
+import { splitForCommonJs, withLibraryByName, withWholeLibrary } from './shared-code.ts';
 import { buildThreads, threadText, withoutMap } from './threads.ts';
 
 /** A compiled file, and its path in lib/ without an extension. */
@@ -127,17 +127,15 @@ async function buildLibrary(embedded: Embedded): Promise<void> {
     // The second step bundles these, because only that step adds the licences.
     external: [...external, ...alwaysBundled],
   });
+  const features = { entryPoints: entriesOf('feature'), plugins: [withLibraryByName] };
   const builds = [
     { ...modules, ...shared, entryPoints },
-    { ...modules, ...chunks, entryPoints: entriesOf('feature') },
+    { ...modules, ...chunks, ...features },
     { ...modules, ...chunks, entryPoints: smallPrograms.map(programAt) },
     split.then((options) => ({ ...required, ...options })),
     // In CommonJS, a call into another chunk goes through a getter. So these stay in one piece.
-    {
-      ...required,
-      entryPoints: [...entriesOf('alone'), ...entriesOf('feature')],
-      alias: comlink.commonJs,
-    },
+    { ...required, alias: comlink.commonJs, entryPoints: entriesOf('alone') },
+    { ...required, alias: comlink.commonJs, ...features },
   ];
   await Promise.all(builds.map(async (options) => bundle(await options, embedded.packagesIn)));
 }

@@ -25,6 +25,17 @@ export function withWholeLibrary(paths: string[]): Plugin {
   };
 }
 
+/** Keeps a feature from bundling a second copy of the library: it imports `balsa` instead. */
+export const withLibraryByName: Plugin = {
+  name: 'library-by-name',
+  setup({ onResolve }) {
+    onResolve({ filter: /\/index\.js$/ }, ({ path, resolveDir }) => {
+      const isLibrary = resolve(resolveDir, path) === resolve(compiled('src/index'));
+      return isLibrary ? { path: 'balsa', external: true } : undefined;
+    });
+  },
+};
+
 const chunksAsCommonJs: Plugin = {
   name: 'chunks-as-commonjs',
   setup({ onResolve }) {

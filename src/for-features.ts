@@ -33,6 +33,8 @@ export type {
   Value,
   WriteResult,
 } from './api/store.ts';
+// In the package, this is an import of `balsa`, so no feature contains a copy of the store.
+export { openStore } from './index.ts';
 export type { OpenOptions } from './open-store.ts';
 
 // ── The store's hooks ──

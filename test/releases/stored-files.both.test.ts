@@ -345,13 +345,13 @@ test.serial(
       return createCluster({ dataDir, threads: 0, stateMachine });
     };
 
-    const changed = open('changed.mjs', text.replace('[command, index]', '[index]'));
+    const changed = open('changed.mts', text.replace('[command, index]', '[index]'));
     await t.throwsAsync(
       changed.then((cluster) => cluster.close()),
       { code: 'RAFT_WRONG_MACHINE' },
     );
 
-    await using cluster = await open('same.mjs', text);
+    await using cluster = await open('same.mts', text);
     t.deepEqual(await contentsOf(cluster), expected);
   },
 );

@@ -124,6 +124,7 @@ export const importTable: ImportTable = {
   ],
   // The features see the database only through this file. No database module imports them.
   'for-features': [
+    'index',
     'open-store (types)',
     'api',
     'protocol',

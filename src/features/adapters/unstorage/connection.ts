@@ -6,11 +6,9 @@
  * keeps the process alive only while a watch is active.
  */
 
-// Import the package by name, so that this entry point does not bundle a second copy of balsa.
-import { openStore } from 'balsa';
 import { optionError } from '../../../base/options/options.ts';
 import { onAbort } from '../../../base/time/on-abort.ts';
-import { type Call, unboundedCall } from '../../../for-features.ts';
+import { type Call, openStore, unboundedCall } from '../../../for-features.ts';
 import type { Entries } from '../entries/entries.ts';
 import { Placement } from '../entries/placement.ts';
 import { bindToCall, whenOpen } from '../namespace.ts';

@@ -40,8 +40,7 @@ export class Slots {
  */
 export const agingDivisors = { once: 2.5, often: 3 } as const;
 
-/** The largest value of a `Uint32Array`. */
-const ageMax = 2 ** 32 - 1;
+const largestUint32 = 2 ** 32 - 1;
 
 /** When the entries were last read. An _age_ is a number of store revisions. */
 export class RecentReads {
@@ -60,7 +59,7 @@ export class RecentReads {
   add(keyHash: number, age: number): void {
     const slot = this.#slots.of(keyHash);
     const isFirst = this.#counts[slot] === 0;
-    this.#ages[slot] = Math.min(age, isFirst ? ageMax : (this.#ages[slot] as number));
+    this.#ages[slot] = Math.min(age, isFirst ? largestUint32 : (this.#ages[slot] as number));
     this.#counts[slot] = isFirst ? 1 : 2;
   }
 
