@@ -3,8 +3,7 @@ export const messages = {
   insideTransaction: /was called inside a transaction/,
   futureRevision: /^[Rr]evision \d+ does not exist yet/,
   lockOnMachine: /^submit\(\) does not support the 'lock' option|^lock/,
-  otherCommand:
-    /already used for a different write|a different fingerprint|different arguments/,
+  otherCommand: /already used for a different write|a different fingerprint|different arguments/,
   serialGivenUp: /settle\(\) cancelled an earlier attempt/,
   resultLost: /its result (?:is too large to return|cannot be returned|is lost)/,
   /** Captures the id of the command for which the journal machine threw. */
