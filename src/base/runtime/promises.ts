@@ -21,6 +21,15 @@ export function withResolvers<T = void>(): PromiseWithResolvers<T> {
   return NativePromise.withResolvers<T>();
 }
 
+/**
+ * Makes the global `Promise` keep the async context, if it is bluebird. By default, bluebird runs
+ * the callbacks of all callers in the context of whichever came first, and libraries such as p-limit
+ * use it without knowing.
+ */
+export function keepContextInGlobalPromise(): void {
+  (Promise as { config?(options: object): void }).config?.({ asyncHooks: true });
+}
+
 type Settled<Given> = { -readonly [At in keyof Given]: PromiseSettledResult<Awaited<Given[At]>> };
 
 /**

@@ -9,7 +9,7 @@
 
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { threadState } from '../copies.ts';
-import { NativePromise } from './promises.ts';
+import { keepContextInGlobalPromise, NativePromise } from './promises.ts';
 
 interface ThreadState {
   readonly storage: AsyncLocalStorage<Scope | undefined>;
@@ -33,6 +33,7 @@ export class Scope<Activity extends object = object> {
     this.activity = activity;
     this.parent = parent;
     thread.open += 1;
+    keepContextInGlobalPromise();
   }
 
   /** If `code` returns a lazy query, which starts when it is awaited, that runs in the scope too. */
