@@ -36,7 +36,8 @@ interface EntryPage {
 
 /** Attaches hooks to an object, and returns the object. They are not enumerable. */
 export function withHooks<Carrier extends object>(carrier: Carrier, hooks: Hooks): Carrier {
-  return Object.defineProperty(carrier, hooksKey, { value: hooks });
+  // A proxy around the object could not wrap the value of a property that is not configurable.
+  return Object.defineProperty(carrier, hooksKey, { value: hooks, configurable: true });
 }
 
 /** Returns the hooks that a value carries, if any. */

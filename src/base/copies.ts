@@ -7,7 +7,8 @@
  * so they can meet only through registered symbols. This file has all of them, except for the public
  * `deletion`.
  *
- * Releases meet here too, so give a symbol or a state a new name when its meaning or shape changes.
+ * A store works only with the features and the simulator of its own release. Two releases may still
+ * run side by side, so give a symbol or a state a new name when its meaning or shape changes.
  */
 
 const threadKey = Symbol.for('balsa.thread');

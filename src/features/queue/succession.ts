@@ -6,7 +6,7 @@
  * replaces, and takes over the id when the replaced job stops running.
  *
  * A third job can take the id in between. An `add` inside a transaction normally checks for a
- * successor, but a commit that would be too large omits that check (`api/optional-access.ts`). The
+ * successor, but a commit that would be too large omits that check (`api/hooks.ts`). The
  * third job is not replaced: it runs first, with all its attempts, and the successor waits for it.
  */
 import { isPending, type JobLocation } from './keys.ts';

@@ -82,6 +82,28 @@ test.serial('a cache works on a store wrapper that makes its methods asynchronou
 });
 
 test.serial(
+  'a cache evicts through a tracing proxy that also wraps scans and their properties',
+  async (t) => {
+    const traced = (target) =>
+      new Proxy(target, {
+        get(_, name) {
+          const value = target[name];
+          if (typeof value !== 'function') return value instanceof Object ? traced(value) : value;
+          return (...args) => {
+            const result = value.apply(target, args);
+            return result?.[Symbol.asyncIterator] ? traced(result) : result;
+          };
+        },
+      });
+    const cache = openCache(traced(await storeOf(t)), 'c', { bytesMax: 200_000 });
+
+    for (let at = 0; at < 120; at += 1) await cache.set(`k${at}`, 'x'.repeat(3_000));
+
+    t.is(await cache.get('k119'), 'x'.repeat(3_000));
+  },
+);
+
+test.serial(
   'after the store is closed, calls fail with RAFT_STOPPED, but getOrLoad() still loads the value',
   async (t) => {
     const store = await storeOf(t);

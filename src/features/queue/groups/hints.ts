@@ -12,7 +12,7 @@
  * key, which every claim requires to be unchanged, so a claim with outdated hints fails. Hints only
  * ever go up, until `clear` deletes them.
  *
- * Inside a user's transaction, the write is optional (`api/optional-access.ts`), so that it cannot
+ * Inside a user's transaction, the write is optional (`api/hooks.ts`), so that it cannot
  * make the transaction fail. If the write is dropped, the admission step raises the hint later, and
  * until then a job with a lower priority may start first.
  */
