@@ -46,7 +46,7 @@ export async function openWithChildHost(
   };
   const stopChildren = async (): Promise<void> => {
     for (const child of exits.keys()) if (child.connected) child.disconnect();
-    await Promise.all(exits.values());
+    await Promise.all([...exits.values()]);
   };
   try {
     const operator = await openAsOperator(dataDir, { ...options, delegate });

@@ -116,7 +116,7 @@ export class HistoryRecorder {
     const storeOf = (process: number) =>
       stores[process - (process % processesPerClient)] as BasicStore;
     await Promise.all(stores.map((_, process) => this.#runClient(storeOf(process), process)));
-    await Promise.all(this.#settling);
+    await Promise.all([...this.#settling]);
   }
 
   /**
@@ -173,7 +173,7 @@ export class HistoryRecorder {
       const until = this.#observing.catch(() => undefined);
       if (type === 'ok' && (await sleep(clock, defaultTimeoutMs, { until }))) break;
     }
-    await Promise.all(this.#settling);
+    await Promise.all([...this.#settling]);
   }
 
   /** Runs one client's sequence of requests until the time is up. */

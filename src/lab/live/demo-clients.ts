@@ -95,7 +95,7 @@ export class DemoClients implements AsyncDisposable {
   /** Stops the clients, waits for their last calls, and deletes their keys. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.stop();
-    await Promise.all(this.#running);
+    await Promise.all([...this.#running]);
     const keys = [...this.#histories.keys()];
     this.#histories.clear();
     await Promise.all(keys.map((key) => this.#delete(key)));

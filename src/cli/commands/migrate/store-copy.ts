@@ -248,7 +248,7 @@ class BatchWriter {
     if (isFull) this.flush();
     this.#batch.push(pair);
     this.#batchBytes += bytes;
-    if (this.#inFlight.size >= batchesMax) await Promise.race(this.#inFlight);
+    if (this.#inFlight.size >= batchesMax) await Promise.race([...this.#inFlight]);
     this.check();
   }
 
@@ -259,7 +259,7 @@ class BatchWriter {
 
   /** Waits for all batches in flight. Never rejects: `check` reports a failure. */
   async settled(): Promise<void> {
-    await Promise.all(this.#inFlight);
+    await Promise.all([...this.#inFlight]);
   }
 
   flush(): void {
