@@ -8,7 +8,7 @@ import { runProgram } from './program.ts';
 const onLinux = process.platform === 'linux' ? test.serial : test.serial.skip;
 
 const writeUnder = (mebibytesMax: number, options: object): Promise<string> =>
-  runProgram('one-write', [JSON.stringify(options)], { mebibytesMax });
+  runProgram('one-write', [JSON.stringify(options)], { mebibytesMax, isBuilt: true });
 
 for (const threads of [0, 3]) {
   onLinux(
@@ -26,5 +26,8 @@ onLinux('a store that does not fit in the address space fails with RAFT_OVERLOAD
 });
 
 onLinux('removed nodes release their address space', async (t) => {
-  t.is(await runProgram('many-replacements', [], { mebibytesMax: 100_000 }), 'n13,n14,n15');
+  t.is(
+    await runProgram('many-replacements', [], { mebibytesMax: 100_000, isBuilt: true }),
+    'n13,n14,n15',
+  );
 });

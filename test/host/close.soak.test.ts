@@ -9,7 +9,9 @@ for (const threads of [0, 1, 3]) {
   test.serial(
     `with threads: ${threads}, a closed cluster retains less than 1 MiB of shared memory`,
     async (t) => {
-      const printed = await runProgram('keeps-closed', [JSON.stringify({ threads })]);
+      const printed = await runProgram('keeps-closed', [JSON.stringify({ threads })], {
+        isBuilt: true,
+      });
 
       const { bytes, nodes } = JSON.parse(printed);
       t.true(bytes < 2 ** 20, `${bytes} bytes`);

@@ -21,7 +21,7 @@ export const runners: readonly Runner[] = [
   {
     name: 'ava',
     extension: 'js',
-    command: 'node node_modules/ava/entrypoints/cli.mjs --timeout=5m',
+    command: 'node node_modules/ava/entrypoints/cli.js --timeout=5m',
     head: `import ava from 'ava';
       let current;
       const test = (title, run) => ava.serial(title, async (t) => {

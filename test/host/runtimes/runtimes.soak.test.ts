@@ -11,6 +11,7 @@ import { build } from 'esbuild';
 import { etcdOfFile, isEtcdInstalled, quickEtcd, urlOf } from '../../etcd/members.ts';
 import { addPackages, installed, link, run } from '../../package/project.ts';
 import { hangMs } from '../../support/hang.ts';
+import { rotation } from '../../support/rotation.ts';
 import { seedsOf } from '../../support/seeds.ts';
 
 const etcd = etcdOfFile(quickEtcd);
@@ -93,6 +94,8 @@ for (const [host, setup] of Object.entries(hosts)) {
         platform: 'node',
         alias: { ava: fixture('ava') },
         external: ['balsa'],
+        // The bundle cannot find the source, whose checksum chooses the seeds.
+        define: { 'process.env.BALSA_ROTATION': `'${rotation()}'` },
         logLevel: 'error',
       });
 
