@@ -30,6 +30,9 @@ const hasFiles = words.some((word) => {
   const isInTests = resolve(word).startsWith(join(import.meta.dirname, 'test')) && existsSync(word);
   return isInTests || /\btest[/\\]|\.test\.ts/.test(word);
 });
+if (words.some((word) => /\.ts:\d/.test(word))) {
+  throw new RangeError('ava finds no line in TypeScript. Name the test: FILE -m "*its title*"');
+}
 const only = process.env.BALSA_ONLY;
 const files = hasFiles ? ['test/**/*.test.ts'] : writeGroups({ mode, only });
 

@@ -49,7 +49,7 @@ export function bundleSource(): void {
   const env = { ...process.env, NODE_OPTIONS: '' };
   // esbuild resolves paths against the directory in which its process started.
   const cwd = fileURLToPath(codeFile(''));
-  execFileSync(process.execPath, ['build/for-source.ts'], { cwd, env });
+  execFileSync(process.execPath, ['build/for-source.ts'], { cwd, env, stdio: 'pipe' });
   process.env['BALSA_BUNDLED'] = here;
 }
 

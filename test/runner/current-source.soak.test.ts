@@ -81,6 +81,18 @@ test.serial("a failing test's stack trace names the line in src/", async (t) => 
   t.regex(output, new RegExp(`majorityOf \\(.*/src/raft/quorum\\.ts:${line}:`));
 });
 
+test.serial("a stack trace from a node's thread names the line in src/", async (t) => {
+  const { read, save, node } = copyOfCheckout(t);
+  const writeStack = `if (!process.getBuiltinModule('worker_threads').isMainThread)
+    process.getBuiltinModule('fs').appendFileSync('stacks', new Error().stack);`;
+  save(quorum, inMajorityOf(read(quorum), writeStack));
+  save('test/source.test.ts', opening('../src/index.ts'));
+
+  await node([ava, 'test/source.test.ts']);
+
+  t.regex(read('stacks'), /majorityOf \(.*\/src\/raft\/quorum\.ts:\d+:/);
+});
+
 test.serial('tests run the current source in threads, and never an outdated package', async (t) => {
   const { has, read, save, node } = copyOfCheckout(t);
   const sound = read(quorum);
