@@ -8,6 +8,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { crc32 } from 'node:zlib';
+import { transformSync } from 'esbuild';
 import { type ClusterOptions, createCluster } from '../../src/index.ts';
 import { readReceipts, receiptBytes, writeReceipt } from '../../src/protocol/receipt.ts';
 import { lockDirectory } from '../../src/storage/directory/directory-lock.ts';
@@ -327,7 +328,7 @@ test.serial(
   'a changed file is rejected if the receipts of 0.8.0 have no checksum of the state @slow',
   async (t) => {
     const { folder, dataDir, expected } = unpack(t, 'd097711-machine-killed');
-    const text = readFileSync(listMachine, 'latin1');
+    const { code: text } = transformSync(readFileSync(listMachine, 'utf8'), { loader: 'ts' });
     // Make the receipts those that 0.8.0 writes for this text and a large state.
     for (const id of ['n1', 'n2', 'n3']) {
       const path = join(dataDir, id, 'machines.receipts');
@@ -345,13 +346,13 @@ test.serial(
       return createCluster({ dataDir, threads: 0, stateMachine });
     };
 
-    const changed = open('changed.mts', text.replace('[command, index]', '[index]'));
+    const changed = open('changed.mjs', text.replace('[command, index]', '[index]'));
     await t.throwsAsync(
       changed.then((cluster) => cluster.close()),
       { code: 'RAFT_WRONG_MACHINE' },
     );
 
-    await using cluster = await open('same.mts', text);
+    await using cluster = await open('same.mjs', text);
     t.deepEqual(await contentsOf(cluster), expected);
   },
 );
