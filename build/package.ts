@@ -133,7 +133,7 @@ async function buildLibrary(embedded: Embedded): Promise<void> {
     { ...modules, ...chunks, ...features },
     { ...modules, ...chunks, entryPoints: smallPrograms.map(programAt) },
     split.then((options) => ({ ...required, ...options })),
-    // In CommonJS, a call into another chunk goes through a getter. So these stay in one piece.
+    // These are not split, because in CommonJS a call into another chunk goes through a getter.
     { ...required, alias: comlink.commonJs, entryPoints: entriesOf('alone') },
     { ...required, alias: comlink.commonJs, ...features },
   ];

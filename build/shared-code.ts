@@ -1,8 +1,8 @@
 /**
  * Lets entries and commands share one copy of the library, without making it slower to load.
  *
- * esbuild makes a chunk for each set of entries that use the same code. Many entries that each use
- * another part of the library would cut it into dozens of files. So they all import the whole of it.
+ * esbuild creates a chunk for each set of entry points that share code, which would split the
+ * library into dozens of files. To prevent that, every entry point imports the whole library.
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
@@ -48,8 +48,8 @@ const chunksAsCommonJs: Plugin = {
 };
 
 /**
- * esbuild makes chunks only of ES modules. So this makes those first, and returns the options that
- * turn each of them into a file of CommonJS.
+ * Splits the code into ES module chunks, because esbuild cannot split CommonJS. Returns the options
+ * that convert each chunk to CommonJS.
  */
 export async function splitForCommonJs(options: BuildOptions): Promise<BuildOptions> {
   const outdir = '.cache/chunks';
