@@ -50,7 +50,7 @@ function push({ writer }: Ring, byteLength: number, fill: number): boolean {
 function pull({ reader }: Ring): [number, number] | undefined {
   const at = reader.take();
   if (at < 0) return undefined;
-  const byteLength = reader.byteLengthAt(at);
+  const byteLength = reader.takenBytes;
   const body = reader.memory.bytes.subarray(at + 4, at + byteLength);
   const fill = body[0] ?? 0;
   if (body.some((byte) => byte !== fill)) throw new Error('torn frame');

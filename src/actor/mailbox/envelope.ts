@@ -40,6 +40,25 @@ const offset = {
   routeGeneration: 28,
 } as const;
 
+/**
+ * Shifting a byte offset right by this many bits gives an index into `FrameMemory.words`. Envelopes
+ * in a ring are accessed as words, which is faster than the methods of `Buffer`.
+ */
+export const wordShift = 2;
+
+/** The offsets of the fields in words. */
+const word = {
+  /** The source is the low half, and the destination is the high half. */
+  actors: offset.source >> wordShift,
+  sourceIncarnation: offset.sourceIncarnation >> wordShift,
+  destinationIncarnation: offset.destinationIncarnation >> wordShift,
+  /** The kind is the low byte, followed by the flags and the send time. */
+  kind: offset.kind >> wordShift,
+  correlationId: offset.correlationId >> wordShift,
+  checksum: offset.checksum >> wordShift,
+  routeGeneration: offset.routeGeneration >> wordShift,
+} as const;
+
 /** Frames are padded to a multiple of this many bytes, so that bodies can hold doubles. */
 export const frameAlignment = 8;
 
@@ -77,53 +96,33 @@ export interface EnvelopeFields {
   readonly correlationId: number;
 }
 
-/**
- * Converts a byte offset that is a multiple of 4 to an index into `FrameMemory.words`. Envelopes in
- * a ring are accessed as words, which is faster than the methods of `Buffer`.
- */
-export function wordAt(byteOffset: number): number {
-  return byteOffset >> 2;
-}
+/** An object that is reused for the fields of one envelope after another. */
+export type ReusedEnvelope = { -readonly [Name in keyof EnvelopeFields]: EnvelopeFields[Name] };
 
 /**
  * Writes an envelope at byte offset `at`. The length is written later, when the frame is published.
  */
 export function writeEnvelope(words: Int32Array, at: number, fields: EnvelopeFields): void {
-  // The source and the destination are the low and the high half of one word.
-  words[wordAt(at + offset.source)] = fields.source | (fields.destination << 16);
-  words[wordAt(at + offset.sourceIncarnation)] = fields.sourceIncarnation;
-  words[wordAt(at + offset.destinationIncarnation)] = fields.destinationIncarnation;
-  // The kind is the low byte of its word, so this also clears the flags and the send time.
-  words[wordAt(at + offset.kind)] = fields.kind;
-  words[wordAt(at + offset.correlationId)] = fields.correlationId;
-  words[wordAt(at + offset.checksum)] = 0;
-  words[wordAt(at + offset.routeGeneration)] = 0;
+  const first = at >> wordShift;
+  words[first + word.actors] = fields.source | (fields.destination << 16);
+  words[first + word.sourceIncarnation] = fields.sourceIncarnation;
+  words[first + word.destinationIncarnation] = fields.destinationIncarnation;
+  words[first + word.kind] = fields.kind; // Also clears the flags and the send time.
+  words[first + word.correlationId] = fields.correlationId;
+  words[first + word.checksum] = 0;
+  words[first + word.routeGeneration] = 0;
 }
 
-// Each of the following functions reads one field of the envelope at byte offset `at` in a ring.
-
-export function sourceAt(words: Int32Array, at: number): ActorId {
-  return (words[wordAt(at + offset.source)] ?? 0) & 0xffff; // The low half of the word.
-}
-
-export function destinationAt(words: Int32Array, at: number): ActorId {
-  return (words[wordAt(at + offset.source)] ?? 0) >>> 16; // The high half of the source's word.
-}
-
-export function sourceIncarnationAt(words: Int32Array, at: number): number {
-  return words[wordAt(at + offset.sourceIncarnation)] ?? 0;
-}
-
-export function destinationIncarnationAt(words: Int32Array, at: number): number {
-  return words[wordAt(at + offset.destinationIncarnation)] ?? 0;
-}
-
-export function kindAt(words: Int32Array, at: number): number {
-  return (words[wordAt(at + offset.kind)] ?? 0) & 0xff; // The low byte of the word.
-}
-
-export function correlationIdAt(words: Int32Array, at: number): number {
-  return words[wordAt(at + offset.correlationId)] ?? 0;
+/** Reads the envelope at byte offset `at` in a ring into `fields`. */
+export function loadEnvelope(words: Int32Array, at: number, fields: ReusedEnvelope): void {
+  const first = at >> wordShift;
+  const actors = words[first + word.actors] ?? 0;
+  fields.source = actors & 0xffff;
+  fields.destination = actors >>> 16;
+  fields.sourceIncarnation = words[first + word.sourceIncarnation] ?? 0;
+  fields.destinationIncarnation = words[first + word.destinationIncarnation] ?? 0;
+  fields.kind = (words[first + word.kind] ?? 0) & 0xff;
+  fields.correlationId = words[first + word.correlationId] ?? 0;
 }
 
 /** Reads the envelope at the start of a frame that was copied out of its ring. */
@@ -152,8 +151,8 @@ export function sealRouted(
   const sendTime = Math.ceil(monotonicMs() / sentUnitMs) & 0xffff; // The low 16 bits.
   bytes[at + offset.flags] = flagSettles | flagChecksum;
   bytes.writeUInt16LE(sendTime, at + offset.sendTime);
-  words[wordAt(at + offset.checksum)] = checksum(bytes, at, byteLength);
-  words[wordAt(at + offset.routeGeneration)] = generation;
+  words[(at >> wordShift) + word.checksum] = checksum(bytes, at, byteLength);
+  words[(at >> wordShift) + word.routeGeneration] = generation;
 }
 
 /**
@@ -182,7 +181,7 @@ export function isIntact(
   const flags = bytes[at + offset.flags] ?? 0;
   return (
     (flags & flagChecksum) === 0 ||
-    words[wordAt(at + offset.checksum)] === checksum(bytes, at, byteLength)
+    words[(at >> wordShift) + word.checksum] === checksum(bytes, at, byteLength)
   );
 }
 

@@ -118,7 +118,7 @@ export class LinkWriter {
     if (destinationIncarnation === 0 || this.#isDetached) return this.#reject('dead');
     if (incarnation !== 0 && incarnation !== destinationIncarnation) return this.#reject('dead');
     this.destinationIncarnation = destinationIncarnation;
-    this.#isRouted = this.#mustDetour();
+    this.#isRouted = this.#detour !== undefined && this.memory.needsDetour;
     const rings = this.#isRouted && this.#detour ? this.#detour.#rings : this.#rings;
     this.#ring = lane === 'bulk' ? rings.bulk : rings.control;
     const at = this.#reserve(bodyBytesMax + envelopeBytes);
@@ -182,11 +182,6 @@ export class LinkWriter {
   /** Marks the link as disconnected. From then on, sending fails with `refusal` set to `dead`. */
   detach(): void {
     this.#isDetached = true;
-  }
-
-  #mustDetour(): boolean {
-    if (this.#detour === undefined) return false;
-    return this.memory.isRouted || this.memory.routedInFlight > 0;
   }
 
   #reserve(byteLength: number): number {

@@ -184,6 +184,13 @@ export class LinkMemory implements FrameMemory {
     return Atomics.load(this.words, word.mode) === modeRouted;
   }
 
+  /** Whether the next frame must be routed: the link is, or a routed frame has not settled yet. */
+  get needsDetour(): boolean {
+    const { words } = this;
+    if (Atomics.load(words, word.mode) === modeRouted) return true;
+    return (Atomics.load(words, word.route) & routeCountMask) > 0;
+  }
+
   /** Whether the destination has read and released every frame that was sent in express mode. */
   get isExpressEmpty(): boolean {
     const { words } = this;
@@ -242,7 +249,7 @@ export class LinkMemory implements FrameMemory {
 
   /** Counts a sent frame. Only the sender may call this, because the update is not atomic. */
   countSent(bodyBytes = 0): void {
-    this.#sentBytes[0] = this.sentBytes + bodyBytes;
+    this.#sentBytes[0] = (this.#sentBytes[0] ?? 0) + bodyBytes;
     this.words[word.sent] = (this.words[word.sent] ?? 0) + 1;
   }
 

@@ -14,16 +14,12 @@
 
 import type { ActorId, Space } from '../space.ts';
 import {
-  correlationIdAt,
-  destinationAt,
-  destinationIncarnationAt,
   envelopeBytes,
   isIntact,
-  kindAt,
+  loadEnvelope,
   messageKinds,
+  type ReusedEnvelope,
   readEnvelope,
-  sourceAt,
-  sourceIncarnationAt,
 } from './envelope.ts';
 import type { Lane, LinkBuffers } from './link.ts';
 import { LinkReader } from './link-reader.ts';
@@ -111,10 +107,11 @@ export class Mailbox {
   #links: readonly LinkReader[] = [];
   readonly #incarnation: number;
   readonly #counters = { frames: 0, bytes: 0, drains: 0, stale: 0, corrupt: 0 };
-  readonly #frame: Mutable<Frame> = {
+  readonly #frame: Mutable<Frame> & ReusedEnvelope = {
     source: 0,
     sourceIncarnation: 0,
     destination: 0,
+    destinationIncarnation: 0,
     kind: 0,
     lane: 'control',
     correlationId: 0,
@@ -207,7 +204,7 @@ export class Mailbox {
       const isOurs = fields.destination === this.owner && fields.source === source;
       if (!isOurs || destinationIncarnation !== this.#incarnation) continue;
       if (!isResponse(fields.kind)) continue;
-      const end = at + reader.byteLengthAt(at);
+      const end = at + reader.takenBytes;
       handler({ ...fields, lane: 'bulk', bytes, start: at + envelopeBytes, end });
     }
   }
@@ -237,13 +234,18 @@ export class Mailbox {
     const links = this.#links;
     const count = links.length;
     this.isDrained = true;
+    // Most lanes are empty, so these loops compare head and tail without a call. The plain read is
+    // safe for the reason that `RingReader.isEmpty` gives.
     for (let at = 0; at < count; at += 1) {
       const link = links[at] as LinkReader;
-      if (!link.control.isEmpty) this.#drainLane(link, 'control', handler, controlFramesMax);
+      const { memory, layout, tail } = link.control;
+      if (memory.words[layout.headWord] === tail) continue;
+      this.#drainLane(link, 'control', handler, controlFramesMax);
     }
     for (let step = 0; step < count; step += 1) {
-      const link = links[(this.#next + step) % count];
-      if (link === undefined || link.isHeld || link.bulk.isEmpty) continue;
+      const link = links[(this.#next + step) % count] as LinkReader;
+      const { memory, layout, tail } = link.bulk;
+      if (memory.words[layout.headWord] === tail || link.isHeld) continue;
       const framesLeft = framesMax - (this.#counters.frames - before);
       const bytesLeft = bytesMax - (this.#counters.bytes - bytesBefore);
       if (framesLeft > 0 && bytesLeft > 0)
@@ -276,17 +278,23 @@ export class Mailbox {
     bytesMax = Number.POSITIVE_INFINITY,
   ): void {
     const reader = lane === 'bulk' ? link.bulk : link.control;
+    const frame = this.#frame;
     // Take only about half of the ring before it is released, so that a sender that keeps writing
     // during the drain still finds space.
-    let bytesLeft = Math.min(bytesMax, reader.capacity / 2);
+    let bytesLeft = Math.min(bytesMax, reader.layout.capacity / 2);
     this.#recordTaken(link);
     for (let taken = 0; taken < framesMax && bytesLeft > 0; taken += 1) {
       if (lane === 'bulk' && (link.isHeld || this.suspensions > 0)) return;
       const at = reader.take();
       if (at < 0) return;
-      bytesLeft -= reader.byteLengthAt(at);
-      if (this.#isDetoured(link, reader, at)) this.#drainDirect(reader, lane, at, handler);
-      if (this.#open(link, reader, lane, at)) handler(this.#frame);
+      bytesLeft -= reader.takenBytes;
+      loadEnvelope(reader.memory.words, at, frame);
+      // The frame was routed if the supervisor or its router forwarded it for another actor.
+      if (frame.source !== link.source) {
+        this.#drainDirect(frame.source, lane, handler);
+        loadEnvelope(reader.memory.words, at, frame); // The direct frames used the same object.
+      }
+      if (this.#open(link, reader, lane, at)) handler(frame);
     }
     this.isDrained = false;
   }
@@ -295,35 +303,30 @@ export class Mailbox {
     if (!this.#taken.includes(link)) this.#taken.push(link);
   }
 
-  /** Whether the frame was routed: the supervisor or its router forwarded it for another actor. */
-  #isDetoured(link: LinkReader, reader: RingReader, at: number): boolean {
-    return sourceAt(reader.memory.words, at) !== link.source;
-  }
-
   /**
-   * Delivers the frames that are still in the sender's direct ring, ahead of the routed frame at
-   * `at`, to preserve the link's order. They must be older, because a sender uses the direct ring
-   * again only after all its routed frames have been delivered or dropped.
+   * Delivers the frames that are still in the direct ring from `source`, ahead of a routed frame of
+   * that sender, to preserve the link's order. They must be older, because a sender uses the direct
+   * ring again only after all its routed frames have been delivered or dropped.
    */
-  #drainDirect(routed: RingReader, lane: Lane, at: number, handler: (frame: Frame) => void): void {
-    const link = this.#linkOf(sourceAt(routed.memory.words, at));
+  #drainDirect(source: ActorId, lane: Lane, handler: (frame: Frame) => void): void {
+    const link = this.#linkOf(source);
     if (link === undefined) return;
     const reader = link[lane];
     this.#recordTaken(link);
-    for (let direct = reader.take(); direct >= 0; direct = reader.take()) {
-      if (this.#open(link, reader, lane, direct)) handler(this.#frame);
+    for (let at = reader.take(); at >= 0; at = reader.take()) {
+      loadEnvelope(reader.memory.words, at, this.#frame);
+      if (this.#open(link, reader, lane, at)) handler(this.#frame);
     }
   }
 
-  /** Points the reusable `Frame` object at a frame. Returns false if the frame must be dropped. */
+  /**
+   * Completes the reusable `Frame` object, which holds the envelope of the frame that `reader` took
+   * last. Returns false if the frame must be dropped.
+   */
   #open(link: LinkReader, reader: RingReader, lane: Lane, at: number): boolean {
     const { bytes, words } = reader.memory;
-    const byteLength = reader.byteLengthAt(at);
+    const byteLength = reader.takenBytes;
     const frame = this.#frame;
-    frame.source = sourceAt(words, at);
-    frame.sourceIncarnation = sourceIncarnationAt(words, at);
-    frame.destination = destinationAt(words, at);
-    frame.kind = kindAt(words, at);
     if (frame.destination === this.owner) {
       // A routed frame has reached its destination, so settle it even if it is then dropped.
       if (frame.source !== link.source) {
@@ -333,25 +336,23 @@ export class Mailbox {
           return false;
         }
       }
-      if (this.#isStale(frame, destinationIncarnationAt(words, at))) {
+      // A frame is stale if the incarnation that it is meant for, or the one that sent it, has died.
+      const isStale =
+        frame.destinationIncarnation !== this.#incarnation ||
+        (frame.sourceIncarnation !== this.#space.incarnation(frame.source) &&
+          !isResponse(frame.kind));
+      if (isStale) {
         this.#counters.stale += 1;
         return false;
       }
     }
     frame.lane = lane;
-    frame.correlationId = correlationIdAt(words, at);
     frame.bytes = bytes;
     frame.start = at + envelopeBytes;
     frame.end = at + byteLength;
     this.#counters.frames += 1;
     this.#counters.bytes += byteLength;
     return true;
-  }
-
-  /** Whether the incarnation that sent the frame, or the one that it is meant for, has died. */
-  #isStale({ source, sourceIncarnation, kind }: Frame, destinationIncarnation: number): boolean {
-    if (destinationIncarnation !== this.#incarnation) return true;
-    return sourceIncarnation !== this.#space.incarnation(source) && !isResponse(kind);
   }
 }
 

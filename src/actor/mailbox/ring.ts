@@ -14,8 +14,11 @@
  * full ring is distinguishable from an empty one. Each side writes only its own counter, and only
  * after it has finished with the bytes concerned. A thread that is killed at any instruction
  * therefore never leaves a partial frame visible.
+ *
+ * Sums and differences of the counters end in `| 0`, which makes them wrap around like the 32-bit
+ * words that store them.
  */
-import { type FrameMemory, frameAlignment, wordAt } from './envelope.ts';
+import { type FrameMemory, frameAlignment, wordShift } from './envelope.ts';
 
 /**
  * The location of a ring within its shared memory. `headWord` and `tailWord` are indexes of 32-bit
@@ -43,36 +46,37 @@ export const warmBytes: number = 2 ** 17;
  */
 export class RingWriter {
   readonly memory: FrameMemory;
+  /** The largest frame size that always fits into an empty ring, wherever the head is. */
+  readonly frameBytesMax: number;
   readonly #layout: RingLayout;
+  /** Selects the bits of a head or tail that say where in the buffer it points. */
+  readonly #positionMask: number;
   /** Ahead of the shared head only by a wrap that `reserve` has made and `publish` has not. */
   #head: number;
-  /** The shared tail when it was last read. It may be outdated, which underestimates the space. */
-  #tail: number;
+  /** A lower bound on the free space. It excludes what was released since `#measureSpace`. */
+  #freeBytes = 0;
 
   constructor(memory: FrameMemory, layout: RingLayout) {
     this.memory = memory;
+    this.frameBytesMax = layout.capacity / 2;
     this.#layout = layout;
+    this.#positionMask = layout.capacity - 1;
     this.#head = Atomics.load(memory.words, layout.headWord);
-    this.#tail = Atomics.load(memory.words, layout.tailWord);
-  }
-
-  /** The largest frame size that always fits into an empty ring, wherever the head is. */
-  get frameBytesMax(): number {
-    return this.#layout.capacity / 2;
   }
 
   /** Reserves space for a frame of up to `byteLength` bytes. Returns its offset, or -1 if full. */
   reserve(byteLength: number): number {
     const { capacity, dataStart } = this.#layout;
     const need = align(byteLength);
-    let position = positionOf(this.#head, capacity);
+    let position = this.#head & this.#positionMask;
     const isCold = position >= warmBytes && need <= position;
-    const restarts = position + need > capacity || (isCold && this.#isDrained);
+    const restarts = position + need > capacity || (isCold && this.#measureSpace() === capacity);
     const skipped = restarts ? capacity - position : 0;
-    if (!this.#hasSpace(skipped + need)) return -1;
+    if (skipped + need > this.#freeBytes && skipped + need > this.#measureSpace()) return -1;
     if (skipped > 0) {
-      this.memory.words[wordAt(dataStart + position)] = wrapMarker;
-      this.#head = advance(this.#head, skipped);
+      this.memory.words[(dataStart + position) >> wordShift] = wrapMarker;
+      this.#head = (this.#head + skipped) | 0;
+      this.#freeBytes -= skipped;
       position = 0;
     }
     const at = dataStart + position;
@@ -84,62 +88,64 @@ export class RingWriter {
 
   /** Makes the frame at the reserved offset visible to the consumer. */
   publish(at: number, byteLength: number): void {
-    this.memory.words[wordAt(at)] = byteLength;
-    this.#head = advance(this.#head, align(byteLength));
-    Atomics.store(this.memory.words, this.#layout.headWord, this.#head);
+    const { words } = this.memory;
+    const size = align(byteLength);
+    words[at >> wordShift] = byteLength;
+    this.#head = (this.#head + size) | 0;
+    this.#freeBytes -= size;
+    Atomics.store(words, this.#layout.headWord, this.#head);
   }
 
-  get #isDrained(): boolean {
-    this.#tail = Atomics.load(this.memory.words, this.#layout.tailWord);
-    return this.#tail === this.#head;
-  }
-
-  #hasSpace(need: number): boolean {
+  /** Reads the shared tail, and returns the free space. */
+  #measureSpace(): number {
     const { capacity, tailWord } = this.#layout;
-    if (need <= capacity - bytesBetween(this.#tail, this.#head)) return true;
-    this.#tail = Atomics.load(this.memory.words, tailWord);
-    return need <= capacity - bytesBetween(this.#tail, this.#head);
+    const tail = Atomics.load(this.memory.words, tailWord);
+    this.#freeBytes = capacity - ((this.#head - tail) | 0);
+    return this.#freeBytes;
   }
 }
 
 /** The consumer's end of a ring. Call `take` for each frame, and `release` to free their space. */
 export class RingReader {
   readonly memory: FrameMemory;
-  readonly #layout: RingLayout;
-  /** The shared head when it was last read. All frames from `#tail` up to it are complete. */
-  #head: number;
-  /** The start of the next frame to take, or of the wrap marker before it. */
-  #tail: number;
+  readonly layout: RingLayout;
   /**
-   * The tail that the producer can see. `#tail` is ahead of it by the frames taken but not
-   * released.
+   * The start of the next frame to take, or of the wrap marker before it. The ring is empty if the
+   * shared head has the same value. Only `take` may change it.
+   */
+  tail: number;
+  /** The length of the frame that `take` returned last. */
+  takenBytes = 0;
+  /** Selects the bits of a head or tail that say where in the buffer it points. */
+  readonly #positionMask: number;
+  /** The shared head when it was last read. All frames from `tail` up to it are complete. */
+  #head: number;
+  /**
+   * The tail that the producer can see. `tail` is ahead of it by the frames taken but not released.
    */
   #published: number;
 
   constructor(memory: FrameMemory, layout: RingLayout) {
     this.memory = memory;
-    this.#layout = layout;
-    this.#tail = Atomics.load(memory.words, layout.tailWord);
-    this.#published = this.#tail;
-    this.#head = this.#tail;
-  }
-
-  get capacity(): number {
-    return this.#layout.capacity;
+    this.layout = layout;
+    this.tail = Atomics.load(memory.words, layout.tailWord);
+    this.#positionMask = layout.capacity - 1;
+    this.#published = this.tail;
+    this.#head = this.tail;
   }
 
   get isEmpty(): boolean {
-    if (this.#head !== this.#tail) return false;
+    if (this.#head !== this.tail) return false;
+    const { headWord, dataStart } = this.layout;
     // Most rings are empty, and a plain read is faster than an atomic one. It may miss a new frame,
     // but only until the producer wakes this thread.
-    if (this.memory.words[this.#layout.headWord] === this.#tail) return true;
-    this.#head = Atomics.load(this.memory.words, this.#layout.headWord);
-    if (this.#head === this.#tail) return true;
+    if (this.memory.words[headWord] === this.tail) return true;
+    this.#head = Atomics.load(this.memory.words, headWord);
+    if (this.#head === this.tail) return true;
     // The memory grows on demand, and the producer grows it before publishing a frame there. This
     // is on the path of every frame, so refresh the views only if a frame may lie beyond them.
-    const { capacity, dataStart } = this.#layout;
-    const end = positionOf(this.#head, capacity);
-    const hasWrapped = end <= positionOf(this.#tail, capacity);
+    const end = this.#head & this.#positionMask;
+    const hasWrapped = end <= (this.tail & this.#positionMask);
     if (hasWrapped || dataStart + end > this.memory.bytes.length) this.memory.reach();
     return false;
   }
@@ -148,45 +154,28 @@ export class RingReader {
    * Returns the offset of the next frame, or -1 if there is none. It stays valid until `release`.
    */
   take(): number {
-    if (this.isEmpty) return -1;
-    const { capacity, dataStart } = this.#layout;
-    let position = positionOf(this.#tail, capacity);
-    if (this.memory.words[wordAt(dataStart + position)] === wrapMarker) {
-      this.#tail = advance(this.#tail, capacity - position);
-      position = 0;
-      if (this.isEmpty) return -1;
+    const { capacity, dataStart } = this.layout;
+    while (!this.isEmpty) {
+      const position = this.tail & this.#positionMask;
+      const at = dataStart + position;
+      const byteLength = this.memory.words[at >> wordShift] ?? 0;
+      if (byteLength !== wrapMarker) {
+        this.takenBytes = byteLength;
+        this.tail = (this.tail + align(byteLength)) | 0;
+        return at;
+      }
+      this.tail = (this.tail + capacity - position) | 0;
     }
-    const at = dataStart + position;
-    this.#tail = advance(this.#tail, align(this.byteLengthAt(at)));
-    return at;
-  }
-
-  byteLengthAt(at: number): number {
-    return this.memory.words[wordAt(at)] ?? 0;
+    return -1;
   }
 
   /** Returns the space of all taken frames to the producer. Returns false if there were none. */
   release(): boolean {
-    if (this.#published === this.#tail) return false;
-    this.#published = this.#tail;
-    Atomics.store(this.memory.words, this.#layout.tailWord, this.#tail);
+    if (this.#published === this.tail) return false;
+    this.#published = this.tail;
+    Atomics.store(this.memory.words, this.layout.tailWord, this.tail);
     return true;
   }
-}
-
-/** Adds to a head or tail. `| 0` makes the sum wrap around like the 32-bit word that stores it. */
-function advance(counter: number, byteLength: number): number {
-  return (counter + byteLength) | 0;
-}
-
-/** Subtracts modulo 2^32, so that the result is right even if only `head` has wrapped around. */
-function bytesBetween(tail: number, head: number): number {
-  return (head - tail) | 0;
-}
-
-/** Returns where a head or tail points: its remainder modulo `capacity`, a power of two. */
-function positionOf(counter: number, capacity: number): number {
-  return counter & (capacity - 1);
 }
 
 /** Rounds up to a multiple of `frameAlignment`, a power of two, by clearing the lower bits. */

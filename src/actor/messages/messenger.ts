@@ -230,7 +230,7 @@ export class Messenger {
    * true if any was sent. The runtime calls this method before each turn of the actor.
    */
   flush(): boolean {
-    return this.#outbox.flush();
+    return this.#outbox.waiting > 0 && this.#outbox.flush();
   }
 
   /** Rejects the pending `ask` requests to an actor that has died, with `RAFT_NODE_DOWN`. */

@@ -103,7 +103,6 @@ export class Outbox {
   /** Sends as many waiting responses as fit. Returns true if any has left the queue. */
   flush(): boolean {
     const before = this.waiting;
-    if (before === 0) return false;
     for (const peer of this.#queues.keys()) this.#flushTo(peer);
     return this.waiting < before;
   }

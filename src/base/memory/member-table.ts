@@ -176,7 +176,7 @@ export class MemberTable {
 
   /** Returns a node's slot, or -1 if the node is not a member. */
   slotOf(id: NodeId): number {
-    return this.withId(id)?.slot ?? -1;
+    return this.#newest.byId.get(id)?.slot ?? -1;
   }
 
   bySlots({ voters, outgoing = [], learners }: Configuration): SlotConfiguration {

@@ -54,7 +54,8 @@ export class FakeTime {
    * Returns the milliseconds skipped since the previous call. `realMs` is the current real time.
    */
   takeSkippedMs(realMs: number): number {
-    const clock = advancingClock();
+    // Every reading of the time comes here, and the timers are nearly always real.
+    const clock = 'clock' in globalThis.setTimeout ? advancingClock() : undefined;
     const isKnown = clock === this.#clock;
     this.#clock = clock;
     if (clock === undefined) return 0;
