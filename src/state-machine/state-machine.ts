@@ -86,6 +86,15 @@ export class StateMachine {
   readonly budget: Budget = new Budget();
   readonly deferrals: DeferralMarkers = new DeferralMarkers();
   readonly bounds: StoreBounds;
+  /**
+   * Whether an entry is partly applied, or the keys were dropped. Nothing may be read or saved
+   * until `resume` has finished the entry or `restore` has installed another state.
+   */
+  isBusy = false;
+  /** The keys of the current state. A restore replaces the object. */
+  records: Records;
+  /** The clock of the current state. A restore replaces the object. */
+  time: StoreTime;
   readonly #initial: StoreSettings;
   #readableTerm: number | undefined;
   readonly #memory: Pages;
@@ -121,6 +130,8 @@ export class StateMachine {
     contents.records.publishAll();
     const time = new StoreTime();
     const { budget } = this;
+    this.records = contents.records;
+    this.time = time;
     this.#state = {
       settings,
       sessions,
@@ -153,7 +164,9 @@ export class StateMachine {
     at: EntryPosition,
     onResponse?: (response: Uint8Array) => void,
   ): number {
-    return this.#applier.apply(payload, at, onResponse);
+    const commands = this.#applier.apply(payload, at, onResponse);
+    if (commands === 0) this.#updateBusy();
+    return commands;
   }
 
   /**
@@ -171,7 +184,9 @@ export class StateMachine {
 
   /** Continues the paused entry. The return value is the same as for `apply`. */
   resume(): number {
-    return this.#applier.resume();
+    const commands = this.#applier.resume();
+    this.#updateBusy();
+    return commands;
   }
 
   /** The number of commands in the last entry that were parts of a commit (an atomic group). */
@@ -179,12 +194,8 @@ export class StateMachine {
     return this.#applier.commitPartCount;
   }
 
-  /**
-   * Whether an entry is partly applied, or the keys were dropped. Nothing may be read or saved
-   * until `resume` has finished the entry or `restore` has installed another state.
-   */
-  get isBusy(): boolean {
-    return this.#applier.isBusy || this.#state.contents.records.isCleared;
+  #updateBusy(): void {
+    this.isBusy = this.#applier.isBusy || this.records.isCleared;
   }
 
   /**
@@ -234,6 +245,7 @@ export class StateMachine {
   /** Frees the memory of the keys, so that the next `restore` can reuse it. */
   dropKeys(): void {
     this.records.clear();
+    this.#updateBusy();
   }
 
   /** Starts restoring a snapshot. The state is replaced when the returned reader finishes. */
@@ -248,7 +260,10 @@ export class StateMachine {
       const old = state.contents;
       this.#restoring = undefined;
       Object.assign(state, restored);
+      this.records = state.contents.records;
+      this.time = state.time;
       this.#applier.reset();
+      this.#updateBusy();
       contents.records.history.inheritFrom(old.records.history);
       contents.records.publishAll();
       old.records.clear();
@@ -288,10 +303,6 @@ export class StateMachine {
 
   get machines(): Machines {
     return this.#state.machines;
-  }
-
-  get time(): StoreTime {
-    return this.#state.time;
   }
 
   /** See `State.membership`. Snapshots include it, but the digest does not. */
@@ -371,10 +382,6 @@ export class StateMachine {
   /** The current revision, which increases with each change to the contents. */
   get revision(): number {
     return this.#state.contents.records.revision;
-  }
-
-  get records(): Records {
-    return this.#state.contents.records;
   }
 
   get leases(): LeaseTable {

@@ -49,7 +49,8 @@ export class StoreTime {
   nowMs: number;
   /** The id of the current run, or `undefined` as long as the log has data format 2. */
   run: string | undefined;
-  #shiftMs: number;
+  /** `nowMs` minus the leaders' monotonic clock. */
+  shiftMs: number;
   #wallClockShiftMs: number;
   #unprovenMs: number;
   #wallClockMs: number;
@@ -57,7 +58,7 @@ export class StoreTime {
   constructor(row: TimeRow = { nowMs: 0 }) {
     this.nowMs = row.nowMs;
     this.run = row.run;
-    this.#shiftMs = row.shiftMs ?? 0;
+    this.shiftMs = row.shiftMs ?? 0;
     this.#wallClockShiftMs = row.calendarShiftMs ?? 0;
     this.#unprovenMs = row.unprovenMs ?? 0;
     this.#wallClockMs = row.calendarMs ?? row.nowMs;
@@ -66,13 +67,8 @@ export class StoreTime {
   get row(): TimeRow {
     const { nowMs, run } = this;
     if (run === undefined) return { nowMs };
-    const shifts = { shiftMs: this.#shiftMs, calendarShiftMs: this.#wallClockShiftMs };
+    const shifts = { shiftMs: this.shiftMs, calendarShiftMs: this.#wallClockShiftMs };
     return { nowMs, run, ...shifts, unprovenMs: this.#unprovenMs, calendarMs: this.#wallClockMs };
-  }
-
-  /** `nowMs` minus the leaders' monotonic clock. */
-  get shiftMs(): number {
-    return this.#shiftMs;
   }
 
   get sessionMs(): number {
@@ -86,7 +82,7 @@ export class StoreTime {
 
   /** Converts a reading of this run's monotonic clock to store time. Never less than `nowMs`. */
   at(clockMs: number): number {
-    return Math.max(this.nowMs, clockMs + this.#shiftMs);
+    return Math.max(this.nowMs, clockMs + this.shiftMs);
   }
 
   /**
@@ -101,7 +97,7 @@ export class StoreTime {
    * batch may have come from a clock that was ahead.
    */
   advance(clockMs: number): void {
-    const nowMs = clockMs + this.#shiftMs;
+    const nowMs = clockMs + this.shiftMs;
     if (!(nowMs > this.nowMs)) return;
     // If the wall clock was set back a little, advance at half speed so that it can catch up.
     const aheadMs = this.#wallClockMs - (this.nowMs + this.#wallClockShiftMs);
@@ -115,18 +111,18 @@ export class StoreTime {
     const nowMs = this.atWallClock(clockMs + offsetMs);
     const closedMs = nowMs - this.nowMs;
     // If the monotonic clock shows less than before, the computer has restarted since.
-    const lastClockMs = this.nowMs - this.#shiftMs;
+    const lastClockMs = this.nowMs - this.shiftMs;
     const upMs = clockMs >= lastClockMs ? clockMs - lastClockMs : clockMs;
     this.#unprovenMs += this.run === undefined ? closedMs : Math.max(0, closedMs - upMs);
     this.run = run;
     this.nowMs = nowMs;
-    this.#shiftMs = nowMs - clockMs;
+    this.shiftMs = nowMs - clockMs;
     this.correctWallClock(offsetMs);
   }
 
   /** Records that the wall clock minus the leaders' monotonic clock is `offsetMs` from now on. */
   correctWallClock(offsetMs: number): void {
-    this.#wallClockShiftMs = offsetMs - this.#shiftMs;
+    this.#wallClockShiftMs = offsetMs - this.shiftMs;
     this.#wallClockMs = Math.max(this.#wallClockMs, this.nowMs + this.#wallClockShiftMs);
   }
 }

@@ -52,8 +52,8 @@ export function isIdempotentCommand(call: BatchReader): boolean {
  * client of such a call also understands error details (causes) and partly deferred batches.
  */
 export function hasLongResult(call: BatchReader): boolean {
-  if (call.op !== op.command) return isIdempotentCommand(call);
-  return call.format >= submitRules && call.has(commandFlag.hasArguments);
+  if (call.op === op.atomic) return isIdempotentCommand(call);
+  return call.op === op.command && call.format >= submitRules && call.has(commandFlag.hasArguments);
 }
 
 /** Applies a single `op.command`, and appends its outcome and result to the response. */

@@ -5,6 +5,8 @@
  * - The bytes of a key start at a word boundary, and its last word is padded with zeros.
  * - Words are little-endian, so the first of their four bytes is the least significant. Two words
  *   compare like their bytes only after `bigEndian` has reversed them.
+ *
+ * An address counts 8-byte units, so twice the address is an index into `words`.
  */
 import type { Address, MemoryView } from '../memory/memory.ts';
 import type { Ordering } from './key-block.ts';
@@ -26,10 +28,12 @@ export class ByteOrdering implements Ordering {
 
   sharedBytes(a: Address, b: Address, bytesMax: number): number {
     const { words } = this.#memory;
-    const end = Math.min(bytesMax, Math.max(lengthOf(words, a), lengthOf(words, b)));
-    for (let offset = 0; offset < end; offset += 4) {
-      const one = wordOf(words, a, offset);
-      const other = wordOf(words, b, offset);
+    const aBytes = words[2 * a + lengthWord] ?? 0;
+    const bBytes = words[2 * b + lengthWord] ?? 0;
+    const end = Math.min(bytesMax, Math.max(aBytes, bBytes));
+    for (let offset = 0, word = textWord; offset < end; offset += 4, word += 1) {
+      const one = offset < aBytes ? (words[2 * a + word] ?? 0) : 0;
+      const other = offset < bBytes ? (words[2 * b + word] ?? 0) : 0;
       if (one !== other) return Math.min(bytesMax, offset + firstDifferentByte(one, other));
     }
     return bytesMax;
@@ -38,11 +42,14 @@ export class ByteOrdering implements Ordering {
   headOf(key: Address, offset: number): number {
     const { words } = this.#memory;
     const skippedBytes = offset & 3; // The remainder of a division by 4.
-    const first = wordOf(words, key, offset - skippedBytes);
+    const word = 2 * key + textWord + (offset >>> 2);
+    // The bytes of the key from that word on. A key counts as zeros past its end.
+    const bytesLeft = (words[2 * key + lengthWord] ?? 0) - (offset - skippedBytes);
+    const first = bytesLeft > 0 ? (words[word] ?? 0) : 0;
     if (skippedBytes === 0) return bigEndian(first);
     // The four bytes straddle two words. Shift the skipped bytes out of the first one, and fill the
     // space from the start of the second.
-    const second = wordOf(words, key, offset - skippedBytes + 4);
+    const second = bytesLeft > 4 ? (words[word + 1] ?? 0) : 0;
     const skippedBits = 8 * skippedBytes;
     return bigEndian((first >>> skippedBits) | (second << (32 - skippedBits)));
   }
@@ -50,32 +57,16 @@ export class ByteOrdering implements Ordering {
 
 /** Compares two keys by unsigned bytes. Returns a negative number if `a` sorts before `b`. */
 export function compareKeys(words: Int32Array, a: Address, b: Address): number {
-  const aBytes = lengthOf(words, a);
-  const bBytes = lengthOf(words, b);
+  const aBytes = words[2 * a + lengthWord] ?? 0;
+  const bBytes = words[2 * b + lengthWord] ?? 0;
   const commonBytes = Math.min(aBytes, bBytes);
-  for (let index = 0; 4 * index < commonBytes; index += 1) {
-    const one = dataWord(words, a, index);
-    const other = dataWord(words, b, index);
+  for (let offset = 0, word = textWord; offset < commonBytes; offset += 4, word += 1) {
+    const one = words[2 * a + word] ?? 0;
+    const other = words[2 * b + word] ?? 0;
     if (one !== other) return bigEndian(one) - bigEndian(other);
   }
   // Keys are padded with zeros, so if all words match, the shorter key is a prefix and sorts first.
   return aBytes - bBytes;
-}
-
-// An address counts 8-byte units, so twice the address is an index into `words`.
-
-function lengthOf(words: Int32Array, key: Address): number {
-  return words[2 * key + lengthWord] ?? 0;
-}
-
-function dataWord(words: Int32Array, key: Address, index: number): number {
-  return words[2 * key + textWord + index] ?? 0;
-}
-
-/** Returns the four bytes of a key at `offset`, a multiple of 4, with zeros past the key's end. */
-function wordOf(words: Int32Array, key: Address, offset: number): number {
-  // The shift divides by 4 without leaving integer arithmetic.
-  return offset < lengthOf(words, key) ? dataWord(words, key, offset >>> 2) : 0;
 }
 
 /** Returns the position, from 0 to 3, of the first byte in which two different words differ. */

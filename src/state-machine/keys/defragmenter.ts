@@ -91,11 +91,12 @@ export class Defragmenter {
   /** Starts a walk if a check is due and defragmenting is worthwhile. */
   #startIfNeeded(): void {
     const { memory, history } = this.#keys;
-    const { count, touchedCount } = memory;
+    const { count } = memory;
     const isDue = count >= this.#nextCheckPages;
     const nextPages = count + Math.max(growth.pagesMin, growth.share * count);
     if (isDue || nextPages < this.#nextCheckPages) this.#nextCheckPages = nextPages;
     if (!isDue) return;
+    const { touchedCount } = memory;
     const pagesMin = Math.max(gain.pagesMin, gain.share * count);
     // Even many free pages may be too scattered for long values, so also require that no new pages
     // were needed since the last check.

@@ -88,6 +88,8 @@ export class History {
   end: ChangeNumber = 0;
   /** One gap for each skip, in order. All replicas have the same gaps, and never discard one. */
   gaps: readonly Gap[] = [];
+  /** Whether `forget` has work to do, even if nothing more is written. */
+  hasMore = false;
   readonly #blocks: Block[] = [];
   /** The change in the first row of the first block. */
   #base: ChangeNumber = 0;
@@ -103,7 +105,6 @@ export class History {
   #held = none;
   #unread: ChangeNumber = none;
   #compacted = 0;
-  #hasMore = false;
 
   constructor(oldest: number) {
     this.oldest = oldest;
@@ -142,11 +143,6 @@ export class History {
     return revision;
   }
 
-  /** Whether `forget` has work to do, even if nothing more is written. */
-  get hasMore(): boolean {
-    return this.#hasMore;
-  }
-
   /** The oldest revision that a reader still needs, or Infinity if there is none. */
   get held(): number {
     return this.#held;
@@ -155,7 +151,7 @@ export class History {
   set held(revision: number) {
     const isReleased = revision > this.#held;
     this.#held = revision;
-    if (isReleased) this.#hasMore = this.#mayForget(this.first);
+    if (isReleased) this.hasMore = this.#mayForget(this.first);
   }
 
   /**
@@ -165,7 +161,7 @@ export class History {
   set unread(change: ChangeNumber) {
     const wasInTheWay = this.#unread <= this.first;
     this.#unread = change;
-    if (wasInTheWay) this.#hasMore = this.#mayForget(this.first);
+    if (wasInTheWay) this.hasMore = this.#mayForget(this.first);
   }
 
   /** Inherits the limits and the held revision of the history that this one replaces. */
@@ -284,7 +280,7 @@ export class History {
   }
 
   unpin(owner: object): void {
-    if (this.#pins.delete(owner)) this.#hasMore = this.#mayForget(this.first);
+    if (this.#pins.delete(owner)) this.hasMore = this.#mayForget(this.first);
   }
 
   /**
@@ -305,7 +301,7 @@ export class History {
     const change = this.#pass(Math.min(end, this.end), pinned);
     this.first = change;
     if (this.#largest.revision <= this.oldest) this.#largest.bytes = 0;
-    this.#hasMore = change === end && this.#mayForget(change);
+    this.hasMore = change === end && this.#mayForget(change);
     return [first, change];
   }
 

@@ -60,8 +60,9 @@ export class KeyBlock {
     const pairs = this.#pairs;
     const shared = this.#shared;
     if (this.count === 0) return 0;
-    if (ordering.sharedBytes(key, this.keyAt(0), shared) < shared) {
-      return ordering.compare(key, this.keyAt(0)) < 0 ? 0 : this.count;
+    const first = this.keyAt(0);
+    if (ordering.sharedBytes(key, first, shared) < shared) {
+      return ordering.compare(key, first) < 0 ? 0 : this.count;
     }
     const head = ordering.headOf(key, shared);
     let low = 0;

@@ -90,8 +90,10 @@ export class KeyIndex extends KeyView<Pages> {
         keys[count++] = hashOf(entry, entry.keyStart, entry.keyEnd);
       }
     }
+    // A single key has no cache misses to overlap.
+    this.#prefetchedCount = count > 1 ? count : 0;
+    if (count <= 1) return;
     this.hashed.guessKeys(keys, count);
-    this.#prefetchedCount = count;
     let sum = 0;
     for (let at = 0; at < count; at += 1) sum ^= words[2 * (keys[at] ?? 0) + keyWord.newest] ?? 0;
     for (let at = 0; at < count; at += 1) {

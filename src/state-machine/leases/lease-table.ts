@@ -207,8 +207,11 @@ export class LeaseTable {
 
   #firstExpiry(): Due | undefined {
     const ends = this.#expiries;
-    while (ends.first !== undefined && !this.#isCurrent(ends.first)) ends.pop();
-    return ends.first;
+    for (;;) {
+      const { first } = ends;
+      if (first === undefined || this.#isCurrent(first)) return first;
+      ends.pop();
+    }
   }
 
   #addExpiry({ leaseId, endsAtMs }: LeaseRow): void {

@@ -16,6 +16,8 @@ interface Block {
   /** The block's first page. */
   readonly page: number;
   readonly pages: number;
+  /** The address after the block's last page. */
+  readonly end: Address;
   /** The index into `classUnits`, or 0 if the block holds one large record. */
   readonly sizeClass: number;
   /** The size of a slot in units. For a large record, this is the size of the whole block. */
@@ -71,11 +73,11 @@ export class Slab {
     const address = block.free;
     if (address === 0) {
       block.unused += block.slotUnits;
-      if (block.unused + block.slotUnits > endOf(block)) this.#unlist(block);
+      if (block.unused + block.slotUnits > block.end) this.#unlist(block);
       return block.unused - block.slotUnits;
     }
     block.free = this.#pages.words[2 * address] ?? 0;
-    if (block.free === 0 && block.unused + block.slotUnits > endOf(block)) this.#unlist(block);
+    if (block.free === 0 && block.unused + block.slotUnits > block.end) this.#unlist(block);
     return address;
   }
 
@@ -161,6 +163,7 @@ export class Slab {
     const block = {
       page,
       pages,
+      end: (page + pages) * pageUnits,
       sizeClass,
       slotUnits,
       live: 0,
@@ -194,10 +197,6 @@ export class Slab {
     }
     block.listedAt = unlisted;
   }
-}
-
-function endOf({ page, pages }: Block): Address {
-  return (page + pages) * pageUnits;
 }
 
 /**

@@ -75,8 +75,8 @@ export const responseLimits: ResponseLimits = {
  */
 const deferredBytesMax = 64 << 20;
 
-/** Returns the bytes that a session counts toward the total of all sessions. */
-export function countedBytesOf({ byteLength }: Session, limits: ResponseLimits): number {
+/** Returns what a session that caches `byteLength` bytes counts toward the total of all sessions. */
+export function countedBytesOf(byteLength: number, limits: ResponseLimits): number {
   return byteLength > limits.uncountedBytes ? byteLength : 0;
 }
 

@@ -40,9 +40,11 @@ class SessionGroup {
    * `deferringRules` have this limit.
    */
   bytesMax = Infinity;
-  #byteLength = 0;
   /** The sum of `countedBytesOf` over all sessions. */
-  #countedBytes = 0;
+  countedBytes = 0;
+  /** Above this many counted bytes, the sessions are crowded. */
+  readonly crowdedBytes: number;
+  #byteLength = 0;
   /** A lower bound on the `usedAtMs` of all sessions. */
   #oldestMs = 0;
   #newest: Session | undefined;
@@ -50,7 +52,8 @@ class SessionGroup {
   readonly #onEvicted: ((session: Session) => void) | undefined;
 
   /** `onEvicted` is called for each session that is removed before it has expired. */
-  constructor(bounds: StoreBounds, onEvicted?: (session: Session) => void) {
+  constructor(bounds: StoreBounds, crowdedBytes: number, onEvicted?: (session: Session) => void) {
+    this.crowdedBytes = crowdedBytes;
     this.#bounds = bounds;
     this.#onEvicted = onEvicted;
   }
@@ -76,10 +79,9 @@ class SessionGroup {
   }
 
   open(session: Session, batch: BatchSerials, serialWindowMax: number): void {
-    this.#count(session, -1);
+    const bytesBefore = session.byteLength;
     session.open(batch, serialWindowMax);
-    this.#count(session, 1);
-    this.#watch(session);
+    this.#recount(session, bytesBefore);
   }
 
   remove(session: Session): void {
@@ -95,18 +97,23 @@ class SessionGroup {
   }
 
   #watch(session: Session): void {
-    if (countedBytesOf(session, this.#bounds) > 0) this.owners.watch(session);
+    if (countedBytesOf(session.byteLength, this.#bounds) > 0) this.owners.watch(session);
   }
 
   keep(session: Session, firstSerial: number, response: Uint8Array): void {
-    this.#count(session, -1);
+    const bytesBefore = session.byteLength;
     session.keep(firstSerial, response);
-    this.#count(session, 1);
-    this.#watch(session);
+    this.#recount(session, bytesBefore);
   }
 
-  get countedBytes(): number {
-    return this.#countedBytes;
+  /** Updates the totals after a batch has changed the size of a session. */
+  #recount(session: Session, bytesBefore: number): void {
+    const { byteLength } = session;
+    const bounds = this.#bounds;
+    this.#byteLength += byteLength - bytesBefore;
+    if (Math.max(byteLength, bytesBefore) <= bounds.uncountedBytes) return;
+    this.countedBytes += countedBytesOf(byteLength, bounds) - countedBytesOf(bytesBefore, bounds);
+    this.#watch(session);
   }
 
   /**
@@ -114,7 +121,7 @@ class SessionGroup {
    * `keptBytes`.
    */
   dropResponses(mayLose: (session: Session) => boolean): void {
-    const counted = (one: Session): number => countedBytesOf(one, this.#bounds);
+    const counted = (one: Session): number => countedBytesOf(one.byteLength, this.#bounds);
     const losers = [...this.sessions.values()].filter((one) => counted(one) && mayLose(one));
     const bytesOf = (): number => losers.reduce((sum, one) => sum + counted(one), 0);
     // The step doubles each time, so that a few iterations reach any log index.
@@ -131,7 +138,7 @@ class SessionGroup {
 
   #count(session: Session, sign: 1 | -1): void {
     this.#byteLength += sign * session.byteLength;
-    this.#countedBytes += sign * countedBytesOf(session, this.#bounds);
+    this.countedBytes += sign * countedBytesOf(session.byteLength, this.#bounds);
   }
 
   /**
@@ -161,7 +168,11 @@ class SessionGroup {
 
 export class SessionTable {
   #limits: StoreLimits;
-  #defers = false;
+  /**
+   * Whether the current rules defer batches when responses take too much space. Earlier rules evict
+   * sessions instead.
+   */
+  defers = false;
   readonly evicted: EvictedNames = new EvictedNames();
   /** The last client id that was assigned. Ids are assigned in order from 1, and never reused. */
   lastClientId = 0;
@@ -174,27 +185,23 @@ export class SessionTable {
 
   constructor(settings?: Partial<StoreSettings>, bounds: StoreBounds = storeBounds) {
     this.#bounds = bounds;
-    this.#unnamed = new SessionGroup(bounds);
-    this.#named = new SessionGroup(bounds, ({ name, lastSerial: serial, usedAtMs }) => {
-      if (serial > 0) this.evicted.add(name, { serial, usedAtMs });
-    });
+    this.#unnamed = new SessionGroup(bounds, bounds.allBytes);
+    this.#named = new SessionGroup(
+      bounds,
+      bounds.namedBytes,
+      ({ name, lastSerial: serial, usedAtMs }) => {
+        if (serial > 0) this.evicted.add(name, { serial, usedAtMs });
+      },
+    );
     this.#limits = storeLimitsOf(settings);
     this.#applyRules(settings?.rules);
   }
 
   #applyRules(rules = 0): void {
-    this.#defers = rules >= deferringRules;
+    this.defers = rules >= deferringRules;
     for (const group of [this.#unnamed, this.#named]) {
-      group.bytesMax = this.#defers ? Infinity : this.#crowdedBytesOf(group);
+      group.bytesMax = this.defers ? Infinity : group.crowdedBytes;
     }
-  }
-
-  /**
-   * Whether the current rules defer batches when responses take too much space. Earlier rules evict
-   * sessions instead.
-   */
-  get defers(): boolean {
-    return this.#defers;
   }
 
   /** The counted bytes of the responses that all anonymous sessions cache. */
@@ -323,7 +330,7 @@ export class SessionTable {
       const session = group.sessions.get(clientId);
       if (session === undefined) continue;
       group.open(session, batch, this.#limits.serialWindowMax);
-      if (this.#defers && group.countedBytes > this.#crowdedBytesOf(group)) {
+      if (this.defers && group.countedBytes > group.crowdedBytes) {
         const silentMs = (one: Session): number => (one === session ? 0 : nowMs - one.usedAtMs);
         group.dropResponses((one) => mayLoseResponses(one, silentMs(one), this.#bounds));
       }
@@ -362,10 +369,6 @@ export class SessionTable {
       group.add(Object.assign(new Session(row), { floor, highest }), usedAtMs);
     group.setOwner(session, row.owner ?? '');
     for (const [firstSerial, response] of row.answers) group.keep(session, firstSerial, response);
-  }
-
-  #crowdedBytesOf(group: SessionGroup): number {
-    return group === this.#named ? this.#bounds.namedBytes : this.#bounds.allBytes;
   }
 
   #groupOf(name: string): SessionGroup {
