@@ -7,6 +7,7 @@
  * reading them, because it inspects only each command's header, stores no fields and never throws.
  */
 import {
+  type BatchStamp,
   batchAlignment,
   batchField,
   batchHeaderBytes,
@@ -14,6 +15,8 @@ import {
   op,
   roundUp,
 } from './command.ts';
+
+const { isSafeInteger } = Number;
 
 const commandHeaderBytes = 8;
 const longHeaderBytes = 12;
@@ -34,24 +37,36 @@ export function kindOfBatch(view: DataView, start: number, end: number): BatchKi
   if (byteLength < batchHeaderBytes || byteLength % batchAlignment !== 0) return 'malformed';
   if (view.getUint32(start + batchField.byteLength, true) !== byteLength) return 'malformed';
   const count = view.getUint32(start + batchField.count, true);
-  if (!hasSerials(view, start, count)) return 'malformed';
+  const serials = {
+    clientId: view.getFloat64(start + batchField.clientId, true),
+    firstSerial: view.getFloat64(start + batchField.firstSerial, true),
+    lowestSerial: view.getFloat64(start + batchField.lowestSerial, true),
+    count,
+  };
+  if (problemOfSerials(serials) !== undefined) return 'malformed';
   return kindOfCommands(view, start + batchHeaderBytes, end, count);
 }
 
 /**
- * Whether the batch's serial numbers are valid. A batch without a session (client id 0) needs none.
+ * Returns what is wrong with the serial numbers in a batch's header, or `undefined` if they are
+ * valid. A batch without a session (client id 0) needs none.
+ *
+ * An uninitialized field may be NaN, which makes every comparison false. The serial numbers are
+ * therefore validated before anything is compared with them.
  */
-function hasSerials(view: DataView, start: number, count: number): boolean {
-  const clientId = view.getFloat64(start + batchField.clientId, true);
-  if (clientId === 0) return true;
-  const firstSerial = view.getFloat64(start + batchField.firstSerial, true);
-  return (
-    isNonNegativeInteger(clientId) &&
-    firstSerial >= 1 &&
-    isNonNegativeInteger(firstSerial) &&
-    isNonNegativeInteger(firstSerial + count) &&
-    isNonNegativeInteger(view.getFloat64(start + batchField.lowestSerial, true))
-  );
+export function problemOfSerials(
+  header: BatchStamp & { readonly count: number },
+): string | undefined {
+  const { clientId, firstSerial, lowestSerial, count } = header;
+  if (clientId === 0) return undefined;
+  if (!isSafeInteger(clientId) || clientId < 0) return `the client id ${clientId} is invalid`;
+  if (!isSafeInteger(firstSerial) || firstSerial < 1 || !isSafeInteger(firstSerial + count)) {
+    return `the first serial number ${firstSerial} is invalid for a command count of ${count}`;
+  }
+  if (!isSafeInteger(lowestSerial) || lowestSerial < 0) {
+    return `the lowest serial number ${lowestSerial} is invalid`;
+  }
+  return undefined;
 }
 
 function kindOfCommands(view: DataView, start: number, end: number, count: number): BatchKind {
@@ -72,8 +87,4 @@ function kindOfCommands(view: DataView, start: number, end: number, count: numbe
     at += roundUp(length, 4);
   }
   return kind;
-}
-
-function isNonNegativeInteger(value: number): boolean {
-  return Number.isSafeInteger(value) && value >= 0;
 }

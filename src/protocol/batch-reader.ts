@@ -11,6 +11,7 @@
  */
 import { bugError, type RaftError } from '../base/errors.ts';
 import { asInteger } from '../base/memory/integer.ts';
+import { problemOfSerials } from './batch-check.ts';
 import { type ByteRange, viewOf } from './bytes.ts';
 import {
   batchAlignment,
@@ -53,6 +54,8 @@ export class BatchReader {
   batchStart = 0;
   batchEnd = 0;
 
+  /** The zero-based position of the current command within the whole payload. */
+  position = -1;
   op = 0;
   flags = 0;
   keyStart = 0;
@@ -66,8 +69,6 @@ export class BatchReader {
   /** The offset of the next command. */
   #at = 0;
   #commandsLeft = 0;
-  /** The number of commands in the current batch and all earlier ones. */
-  #commandsSoFar = 0;
   #format = 0xff;
   #lastOp = 0xff;
 
@@ -80,13 +81,9 @@ export class BatchReader {
   }
 
   set format(format: number) {
+    if (format === this.#format) return;
     this.#format = format;
     this.#lastOp = lastOpOf(format);
-  }
-
-  /** The zero-based position of the current command within the whole payload. */
-  get position(): number {
-    return this.#commandsSoFar - this.#commandsLeft - 1;
   }
 
   /** The number of commands in the batch after the current one. */
@@ -137,6 +134,7 @@ export class BatchReader {
   /** Restores a position that was saved from `place` and `commandsLeft`. */
   returnTo(place: number, commandsLeft: number): void {
     this.#at = this.batchStart + place;
+    this.position += this.#commandsLeft - commandsLeft;
     this.#commandsLeft = commandsLeft;
   }
 
@@ -154,7 +152,7 @@ export class BatchReader {
     this.batchEnd = asInteger(payload.start);
     this.#end = asInteger(payload.end);
     this.#commandsLeft = 0;
-    this.#commandsSoFar = 0;
+    this.position = -1;
   }
 
   /**
@@ -186,17 +184,18 @@ export class BatchReader {
     this.firstSerial = view.getFloat64(start + batchField.firstSerial, true);
     this.lowestSerial = view.getFloat64(start + batchField.lowestSerial, true);
     this.timeMs = view.getFloat64(start + batchField.timeMs, true);
-    this.#checkSerials();
-    this.#commandsSoFar += this.count;
-    this.rewind(start);
+    const problem = problemOfSerials(this);
+    if (problem !== undefined) throw malformed(problem);
+    this.position += this.#commandsLeft; // The commands of the previous batch that were skipped.
+    this.batchStart = start;
+    this.#at = start + batchHeaderBytes;
+    this.#commandsLeft = this.count;
     return true;
   }
 
   /** Positions the reader before the first command of the current batch. */
-  rewind(start: number = this.batchStart): void {
-    this.batchStart = start;
-    this.#at = start + batchHeaderBytes;
-    this.#commandsLeft = this.count;
+  rewind(): void {
+    this.returnTo(batchHeaderBytes, this.count);
   }
 
   /**
@@ -221,6 +220,7 @@ export class BatchReader {
   nextCommand(): boolean {
     if (this.#commandsLeft === 0) return false;
     this.#commandsLeft--;
+    this.position++;
     const view = this.view;
     const at = this.#at;
     if (at + 8 > this.batchEnd)
@@ -296,29 +296,6 @@ export class BatchReader {
       ? readAscii(this.bytes, this.view, this.keyStart, this.keyEnd)
       : readUtf8(this.bytes, this.keyStart, this.keyEnd);
   }
-
-  // An uninitialized field may be NaN, which makes every comparison false. The serial numbers are
-  // therefore validated before anything is compared with them.
-  #checkSerials(): void {
-    const { clientId, firstSerial, lowestSerial, count } = this;
-    if (!isNonNegativeInteger(clientId)) throw malformed(`the client id ${clientId} is invalid`);
-    if (clientId === 0) return;
-    if (
-      !(firstSerial >= 1) ||
-      !isNonNegativeInteger(firstSerial) ||
-      !isNonNegativeInteger(firstSerial + count)
-    ) {
-      throw malformed(
-        `the first serial number ${firstSerial} is invalid for a command count of ${count}`,
-      );
-    }
-    if (!isNonNegativeInteger(lowestSerial))
-      throw malformed(`the lowest serial number ${lowestSerial} is invalid`);
-  }
-}
-
-function isNonNegativeInteger(value: number): boolean {
-  return Number.isSafeInteger(value) && value >= 0;
 }
 
 function malformed(found: string): RaftError {
