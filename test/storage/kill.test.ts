@@ -1,6 +1,6 @@
 /**
  * Tests that the in-memory storage stays consistent when its thread is killed at any point. All its
- * writes go through `SharedMemory`. After each write, and in the middle of each copy, these tests
+ * writes go through `SharedMemory`. After each number, and in the middle of each copy, these tests
  * capture the memory as a killed thread would leave it. A "pitfall" is a numbered category of bugs
  * in docs/internals/mutation-tests.md.
  */
@@ -24,9 +24,11 @@ import { makeEntry, observe, perform, type Step, StorageModel, steps } from './m
 class FilmedMemory extends SharedMemory {
   pictures: MemoryStorageBuffers[] = [];
 
-  override write(view: Float64Array, at: number, value: number): void {
-    super.write(view, at, value);
-    this.#film();
+  override write(view: Float64Array, at: number, values: readonly number[]): void {
+    for (const [offset, value] of values.entries()) {
+      super.write(view, at + offset, [value]);
+      this.#film();
+    }
   }
 
   override copy(target: GrowingBytes, at: number, bytes: Uint8Array): void {

@@ -53,8 +53,9 @@ export class IndexTable {
   locate(index: number, cursor: { start: number; end: number }): void {
     const { rows } = this.#memory;
     const at = this.#rowAt(index);
-    cursor.start = asInteger(rows[at + 2] ?? 0);
-    cursor.end = cursor.start + asInteger(Math.floor((rows[at + 3] ?? 0) / kindsMax));
+    // A log has at most 2 GiB, so an offset and a length fit into 31 bits.
+    cursor.start = (rows[at + 2] ?? 0) | 0;
+    cursor.end = cursor.start + (((rows[at + 3] ?? 0) / kindsMax) | 0);
   }
 
   /** Reads only an entry's term, which is needed much more often than the rest of the row. */
@@ -63,12 +64,8 @@ export class IndexTable {
   }
 
   write({ index, term, start, byteLength, kind }: Row): void {
-    const { rows } = this.#memory;
-    const at = this.#rowAt(index);
-    this.#memory.write(rows, at, index);
-    this.#memory.write(rows, at + 1, term);
-    this.#memory.write(rows, at + 2, start);
-    this.#memory.write(rows, at + 3, byteLength * kindsMax + entryKinds.indexOf(kind));
+    const lengthAndKind = byteLength * kindsMax + entryKinds.indexOf(kind);
+    this.#memory.write(this.#memory.rows, this.#rowAt(index), [index, term, start, lengthAndKind]);
   }
 
   /** Uses a remainder rather than a bit mask, because indexes can exceed 2^32. */

@@ -144,10 +144,13 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
     if (first === undefined) return 'ok';
     const keptIndex = first.index - 1;
     this.#assertAppendable(entries, keptIndex);
-    const kept = this.#keptTail(keptIndex);
-    if (!this.#fits(entries, keptIndex, kept)) return 'full';
+    const { firstIndex, lastIndex } = this.#bounds.current;
+    const kept = keptIndex === lastIndex ? this.#segments.tail : this.#keptTail(keptIndex);
+    const count = keptIndex - firstIndex + 1 + entries.length;
+    if (count > this.#memory.buffers.entriesMax || !this.#segments.fits(entries, kept))
+      return 'full';
 
-    if (keptIndex < this.lastIndex) {
+    if (keptIndex < lastIndex) {
       this.#change({ lastIndex: keptIndex });
       this.#segments.truncate(kept);
     }
@@ -329,11 +332,6 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
     return { index, end: place.start + footprint(place.end - place.start) };
   }
 
-  #fits(entries: readonly Entry[], keptIndex: number, kept: KeptTail | undefined): boolean {
-    const count = keptIndex - this.firstIndex + 1 + entries.length;
-    return count <= this.#memory.buffers.entriesMax && this.#segments.fits(entries, kept);
-  }
-
   #assertOpen(): void {
     if (!this.#isClosed) return;
     throw new RaftError(
@@ -343,10 +341,11 @@ export class MemoryStorage implements Storage, StoredLog, StoredSnapshots {
   }
 
   #assertAppendable(entries: readonly Entry[], keptIndex: number): void {
-    if (!(keptIndex >= this.snapshotIndex && keptIndex <= this.lastIndex)) {
+    const { snapshotIndex, lastIndex } = this.#bounds.current;
+    if (!(keptIndex >= snapshotIndex && keptIndex <= lastIndex)) {
       // A higher index would leave a gap. A lower one would remove committed entries that a
       // snapshot covers.
-      const expected = `${this.snapshotIndex + 1} to ${this.lastIndex + 1}`;
+      const expected = `${snapshotIndex + 1} to ${lastIndex + 1}`;
       throw bugError(
         `Cannot append to the log at index ${keptIndex + 1}: the index must be from ` +
           `${expected}.`,

@@ -52,10 +52,7 @@ export class DoubleBufferedRecord<T> {
     const { word } = this.#codec.location;
     // The word wraps at 32 bits. Only its parity matters, and that keeps alternating.
     const sequence = (this.#memory.published(word) + 1) | 0;
-    let at = this.#slotAt(sequence);
-    for (const value of this.#codec.encode(next)) {
-      this.#memory.write(this.#memory.cells, at++, value);
-    }
+    this.#memory.write(this.#memory.cells, this.#slotAt(sequence), this.#codec.encode(next));
     this.#memory.publish(word, sequence);
     this.current = next;
   }

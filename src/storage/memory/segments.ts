@@ -52,6 +52,12 @@ export class Segments {
     return this.#used.length * this.#segmentBytes;
   }
 
+  /** The last entry, or `undefined` if there is none. */
+  get tail(): KeptTail | undefined {
+    const last = this.#used.at(-1);
+    return last && { index: last.lastIndex, end: this.#end };
+  }
+
   /**
    * Whether payloads of these lengths would fit once the entries after `kept` are removed, or once
    * all entries are removed if `kept` is `undefined`.

@@ -58,9 +58,11 @@ export class SharedMemory {
     this.snapshots = [new GrowingBytes(first), new GrowingBytes(second), new GrowingBytes(third)];
   }
 
-  /** Stores one number. */
-  write(view: Float64Array, at: number, value: number): void {
-    view[at] = value;
+  /** Stores consecutive numbers; a kill may leave any of them unwritten. */
+  write(view: Float64Array, at: number, values: readonly number[]): void {
+    for (let offset = 0; offset < values.length; offset += 1) {
+      view[at + offset] = values[offset] as number;
+    }
   }
 
   /** Stores bytes; a kill may leave any part of them unwritten. */
