@@ -153,6 +153,8 @@ export const unstamped = { clientId: 0, firstSerial: 0, lowestSerial: 0 } as con
 
 export class Batch {
   readonly options: BatchOptions;
+  /** The outbox in which this batch waits to be sent. */
+  readonly outbox: BatchOutbox;
   readonly deadlineMs: number;
   /** The buffer that holds the encoded request body, starting at offset 0. */
   memory: Buffer;
@@ -197,6 +199,7 @@ export class Batch {
 
   constructor(options: BatchOptions, memory: Buffer, deadlineMs: number) {
     this.options = options;
+    this.outbox = options.isRead ? options.route.reads : options.route.writes;
     this.memory = memory;
     this.deadlineMs = deadlineMs;
   }
@@ -204,12 +207,6 @@ export class Batch {
   /** Whether all calls are resolved or rejected. */
   get isSettled(): boolean {
     return this.state === 'settled' || this.state === 'in-doubt';
-  }
-
-  /** The outbox in which this batch waits to be sent. */
-  get outbox(): BatchOutbox {
-    const { isRead, route } = this.options;
-    return isRead ? route.reads : route.writes;
   }
 
   /** An estimate of the heap that a batch of writes uses, including the promises of its calls. */
