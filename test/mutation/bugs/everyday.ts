@@ -146,8 +146,8 @@ export const everyday: readonly Mutant[] = [
     edits: [
       {
         file: 'state-machine/store-time.ts',
-        find: 'this.#wallClockShiftMs = offsetMs - this.#shiftMs;',
-        replace: 'this.#shiftMs = Math.max(this.#shiftMs, offsetMs - this.#wallClockShiftMs);',
+        find: 'this.#wallClockShiftMs = offsetMs - this.shiftMs;',
+        replace: 'this.shiftMs = Math.max(this.shiftMs, offsetMs - this.#wallClockShiftMs);',
       },
     ],
   },
