@@ -45,6 +45,8 @@ export class SharedClock implements Clock {
   readonly #sequence: Int32Array;
   readonly #values: Float64Array;
   #fakeTime: FakeTime | undefined;
+  /** The system time at which `nowMs` was last called. */
+  #systemMs = 0;
   /** The total time that this thread has been frozen, in system time and in this clock's time. */
   readonly #frozen = { realMs: 0, shownMs: 0 };
 
@@ -54,12 +56,12 @@ export class SharedClock implements Clock {
    */
   readonly forLimits: Clock = {
     nowMs: () => {
-      const nowMs = systemClock.nowMs();
+      const shownMs = this.nowMs();
       const frozen = this.#frozen;
-      const realMs = freezes.frozenMs(nowMs);
+      const realMs = freezes.frozenMs(this.#systemMs);
       if (realMs > frozen.realMs) frozen.shownMs += (realMs - frozen.realMs) / this.slowness;
       frozen.realMs = realMs;
-      return this.#shownAt(nowMs) - frozen.shownMs;
+      return shownMs - frozen.shownMs;
     },
     setTimer: (delayMs, callback, options) => this.setTimer(delayMs, callback, options),
     steady: this,
@@ -98,20 +100,18 @@ export class SharedClock implements Clock {
   }
 
   nowMs(): number {
-    return this.#shownAt(systemClock.nowMs());
-  }
-
-  setTimer(delayMs: number, callback: () => void, options?: TimerOptions): Timer {
-    return new SharedTimer({ clock: this, fakeTime: this.#fakeTime, delayMs, callback, options });
-  }
-
-  #shownAt(nowMs: number): number {
+    const nowMs = systemClock.nowMs();
+    this.#systemMs = nowMs;
     const skippedMs = this.#fakeTime?.takeSkippedMs(nowMs) ?? 0;
     if (skippedMs > 0) {
       const pace = this.#pace();
       this.#change({ ...pace, shownMs: pace.shownMs + skippedMs / pace.slowness });
     }
     return Atomics.load(this.#sequence, 0) === 0 ? nowMs : shownAt(nowMs, this.#pace());
+  }
+
+  setTimer(delayMs: number, callback: () => void, options?: TimerOptions): Timer {
+    return new SharedTimer({ clock: this, fakeTime: this.#fakeTime, delayMs, callback, options });
   }
 
   #change({ sinceMs, shownMs, slowness }: Pace): void {

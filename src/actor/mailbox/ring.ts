@@ -134,31 +134,35 @@ export class RingReader {
     this.#head = this.tail;
   }
 
+  /**
+   * Whether there is no frame to take. Most rings are empty, so this uses a plain read, which is
+   * faster than an atomic one. It may miss a new frame, but only until the producer wakes this
+   * thread.
+   */
   get isEmpty(): boolean {
-    if (this.#head !== this.tail) return false;
-    const { headWord, dataStart } = this.layout;
-    // Most rings are empty, and a plain read is faster than an atomic one. It may miss a new frame,
-    // but only until the producer wakes this thread.
-    if (this.memory.words[headWord] === this.tail) return true;
-    this.#head = Atomics.load(this.memory.words, headWord);
-    if (this.#head === this.tail) return true;
-    // The memory grows on demand, and the producer grows it before publishing a frame there. This
-    // is on the path of every frame, so refresh the views only if a frame may lie beyond them.
-    const end = this.#head & this.#positionMask;
-    const hasWrapped = end <= (this.tail & this.#positionMask);
-    if (hasWrapped || dataStart + end > this.memory.bytes.length) this.memory.reach();
-    return false;
+    return this.memory.words[this.layout.headWord] === this.tail;
   }
 
   /**
    * Returns the offset of the next frame, or -1 if there is none. It stays valid until `release`.
    */
   take(): number {
-    const { capacity, dataStart } = this.layout;
-    while (!this.isEmpty) {
+    const { memory } = this;
+    const { capacity, dataStart, headWord } = this.layout;
+    for (;;) {
+      if (this.tail === this.#head) {
+        if (memory.words[headWord] === this.tail) return -1; // See `isEmpty`.
+        this.#head = Atomics.load(memory.words, headWord);
+        if (this.tail === this.#head) return -1;
+        // The memory grows on demand, and the producer grows it before publishing a frame there.
+        // This is on the path of every frame, so refresh the views only if one may lie beyond them.
+        const end = this.#head & this.#positionMask;
+        const hasWrapped = end <= (this.tail & this.#positionMask);
+        if (hasWrapped || dataStart + end > memory.bytes.length) memory.reach();
+      }
       const position = this.tail & this.#positionMask;
       const at = dataStart + position;
-      const byteLength = this.memory.words[at >> wordShift] ?? 0;
+      const byteLength = memory.words[at >> wordShift] ?? 0;
       if (byteLength !== wrapMarker) {
         this.takenBytes = byteLength;
         this.tail = (this.tail + align(byteLength)) | 0;
@@ -166,7 +170,6 @@ export class RingReader {
       }
       this.tail = (this.tail + capacity - position) | 0;
     }
-    return -1;
   }
 
   /** Returns the space of all taken frames to the producer. Returns false if there were none. */

@@ -1,10 +1,13 @@
 /** A set of small non-negative integers, which takes one bit for each possible member. */
 
 const bitsPerWord = 32;
+/** Shifting a number right by this many bits divides it by `bitsPerWord`. */
+const indexShift = 5;
 
 /** A word in which all 32 numbers are members. */
 export const fullWord = 0xffff_ffff;
 
+/** JavaScript takes the count of a shift modulo 32, so `1 << number` is the bit of a number. */
 export class BitSet {
   /** The number `n` is a member if bit `n % 32` of the word at `wordIndexOf(n)` is set. */
   readonly words: Uint32Array;
@@ -15,17 +18,17 @@ export class BitSet {
   }
 
   has(number: number): boolean {
-    return ((this.words[wordIndexOf(number)] as number) & maskOf(number)) !== 0;
+    return ((this.words[number >> indexShift] as number) & (1 << number)) !== 0;
   }
 
   add(number: number): void {
-    const at = wordIndexOf(number);
-    this.words[at] = (this.words[at] as number) | maskOf(number);
+    const at = number >> indexShift;
+    this.words[at] = (this.words[at] as number) | (1 << number);
   }
 
   delete(number: number): void {
-    const at = wordIndexOf(number);
-    this.words[at] = (this.words[at] as number) & ~maskOf(number);
+    const at = number >> indexShift;
+    this.words[at] = (this.words[at] as number) & ~(1 << number);
   }
 
   clear(): void {
@@ -35,10 +38,5 @@ export class BitSet {
 
 /** Divides by 32 and rounds down. */
 export function wordIndexOf(number: number): number {
-  return number >> 5;
-}
-
-/** Returns a word in which only the number's own bit is set. */
-function maskOf(number: number): number {
-  return 1 << (number % bitsPerWord);
+  return number >> indexShift;
 }

@@ -163,7 +163,9 @@ export class MemberTable {
   }
 
   withId(id: NodeId): MemberRow | undefined {
-    return this.#newest.byId.get(id);
+    // This and `withActor` run for every frame, so they call `#newest` only after a change.
+    const isCurrent = this.#words[versionWord] === this.#copy.version;
+    return (isCurrent ? this.#copy : this.#newest).byId.get(id);
   }
 
   /**
@@ -171,12 +173,13 @@ export class MemberTable {
    * node.
    */
   withActor(actor: ActorId): MemberRow | undefined {
-    return this.#newest.byActor.get(actor);
+    const isCurrent = this.#words[versionWord] === this.#copy.version;
+    return (isCurrent ? this.#copy : this.#newest).byActor.get(actor);
   }
 
   /** Returns a node's slot, or -1 if the node is not a member. */
   slotOf(id: NodeId): number {
-    return this.#newest.byId.get(id)?.slot ?? -1;
+    return this.withId(id)?.slot ?? -1;
   }
 
   bySlots({ voters, outgoing = [], learners }: Configuration): SlotConfiguration {
