@@ -57,14 +57,19 @@ export class KeyBlock {
   rankOf(key: Address): number {
     if (this.#headless > 0) this.#addHeads();
     const ordering = this.#ordering;
-    const pairs = this.#pairs;
     const shared = this.#shared;
     if (this.count === 0) return 0;
     const first = this.keyAt(0);
     if (ordering.sharedBytes(key, first, shared) < shared) {
       return ordering.compare(key, first) < 0 ? 0 : this.count;
     }
-    const head = ordering.headOf(key, shared);
+    return this.#search(key, ordering.headOf(key, shared));
+  }
+
+  /** Like `rankOf`, for a key that has the shared prefix, followed by `head`. */
+  #search(key: Address, head: number): number {
+    const ordering = this.#ordering;
+    const pairs = this.#pairs;
     let low = 0;
     for (let high = this.count; low < high;) {
       const middle = (low + high) >>> 1;
@@ -98,18 +103,20 @@ export class KeyBlock {
     this.isDeleted = false;
   }
 
-  /** Inserts a key at position `at`, which must be its rank. */
-  insert(at: number, key: Address): void {
-    this.#addHeads();
+  /** Inserts a key, and returns its rank. Pass `rank` if it is known, which saves the search. */
+  insert(key: Address, rank?: number): number {
+    if (this.#headless > 0) this.#addHeads();
     const { count } = this;
     if (2 * count === this.#pairs.length) this.#grow();
     const head = this.#admit(key);
+    const at = rank ?? this.#search(key, head);
     const pairs = this.#pairs;
     if (at < count) pairs.copyWithin(2 * at + 2, 2 * at, 2 * count);
     pairs[2 * at] = head;
     pairs[2 * at + 1] = key;
     this.count = count + 1;
     this.isDeleted = false;
+    return at;
   }
 
   /** Replaces the key at position `at`. The new key must have the same rank. */

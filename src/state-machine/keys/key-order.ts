@@ -171,17 +171,13 @@ export class KeyOrder {
     if (this.append(key)) return;
     const index = this.#blockOf(key);
     let block = this.#blocks[index] as KeyBlock;
-    let at = block.rankOf(key);
-    if (at === 0) this.#firsts.replace(index, key);
     if (block.count === this.#blockMax) {
       const upper = block.split();
       this.#addBlock(index + 1, upper);
-      if (at > block.count) {
-        at -= block.count;
-        block = upper;
-      }
+      if (this.#ordering.compare(upper.keyAt(0), key) < 0) block = upper;
     }
-    block.insert(at, key);
+    // A key that goes into the upper half follows the first key of that half.
+    if (block.insert(key) === 0) this.#firsts.replace(index, key);
   }
 
   remove(key: Address): void {
@@ -236,7 +232,7 @@ export class KeyOrder {
 
   #addBlock(index: number, block: KeyBlock): void {
     this.#blocks.splice(index, 0, block);
-    this.#firsts.insert(index, block.keyAt(0));
+    this.#firsts.insert(block.keyAt(0), index);
   }
 
   #removeBlock(index: number): void {
