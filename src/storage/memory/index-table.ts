@@ -24,6 +24,11 @@ const kindsMax = 4;
 export class IndexTable {
   readonly #memory: SharedMemory;
   readonly #entriesMax: number;
+  /**
+   * The term of the row that was written last. Invariant: every row of the log from `firstIndex` on
+   * has this term.
+   */
+  readonly #newest = { term: 0, firstIndex: Number.POSITIVE_INFINITY };
 
   constructor(memory: SharedMemory) {
     this.#memory = memory;
@@ -60,10 +65,17 @@ export class IndexTable {
 
   /** Reads only an entry's term, which is needed much more often than the rest of the row. */
   termAt(index: number): number {
+    if (index >= this.#newest.firstIndex) return this.#newest.term;
     return asInteger(this.#memory.rows[this.#rowAt(index) + 1] ?? 0);
   }
 
+  /** Writes the row of the entry that becomes the last one of the log. */
   write({ index, term, start, byteLength, kind }: Row): void {
+    const newest = this.#newest;
+    if (term !== newest.term || index < newest.firstIndex) {
+      newest.term = term;
+      newest.firstIndex = index;
+    }
     const lengthAndKind = byteLength * kindsMax + entryKinds.indexOf(kind);
     this.#memory.write(this.#memory.rows, this.#rowAt(index), [index, term, start, lengthAndKind]);
   }

@@ -34,6 +34,8 @@ interface UsedSegment {
 
 /** The allocator of log memory. Addresses are byte offsets into the log's buffer. */
 export class Segments {
+  /** Bytes of all segments that hold entries. */
+  usedBytes = 0;
   readonly #segmentBytes: number;
   readonly #isUsed: Uint8Array;
   /** The segments in use, in log order. The last one is being filled. */
@@ -45,11 +47,6 @@ export class Segments {
   constructor(options: { readonly logBytes: number; readonly segmentBytes: number }) {
     this.#segmentBytes = options.segmentBytes;
     this.#isUsed = new Uint8Array(options.logBytes / options.segmentBytes);
-  }
-
-  /** Bytes of all segments that hold entries. */
-  get usedBytes(): number {
-    return this.#used.length * this.#segmentBytes;
   }
 
   /** The last entry, or `undefined` if there is none. */
@@ -95,7 +92,7 @@ export class Segments {
   /** Frees the entries after `kept`, or all entries if `kept` is `undefined`. */
   truncate(kept: KeptTail | undefined): void {
     const count = kept === undefined ? 0 : this.#countUpTo(kept.index);
-    for (const { segment } of this.#used.splice(count)) this.#isUsed[segment] = 0;
+    this.#release(this.#used.splice(count));
     const tail = this.#used.at(-1);
     if (tail !== undefined && kept !== undefined) tail.lastIndex = kept.index;
     this.#end = kept?.end ?? 0;
@@ -107,11 +104,17 @@ export class Segments {
     const isHeld = ({ lastIndex }: UsedSegment): boolean => lastIndex > index;
     const count = this.#used.findIndex(isHeld);
     if (count === -1) this.truncate(undefined);
-    else for (const { segment } of this.#used.splice(0, count)) this.#isUsed[segment] = 0;
+    else this.#release(this.#used.splice(0, count));
+  }
+
+  #release(segments: readonly UsedSegment[]): void {
+    for (const { segment } of segments) this.#isUsed[segment] = 0;
+    this.usedBytes -= segments.length * this.#segmentBytes;
   }
 
   #take(index: number, segment: number): void {
     this.#isUsed[segment] = 1;
+    this.usedBytes += this.#segmentBytes;
     this.#used.push({ segment, firstIndex: index, lastIndex: index });
     this.#end = segment * this.#segmentBytes;
     this.#limit = this.#end + this.#segmentBytes;
