@@ -128,8 +128,10 @@ export class ClientSession<Batch extends NumberedBatch<Batch>> {
     if (this.name !== '') return true;
     if (this.#deferral !== 'none' && !this.#resume()) return false;
     for (;;) {
-      const inFlight = this.#next - this.lowestSerial;
-      const isInDoubt = this.#numbered.peek()?.state === 'in-doubt';
+      const oldest = this.#numbered.peek();
+      if (oldest === undefined) return true;
+      const inFlight = this.#next - oldest.delivery.firstSerial;
+      const isInDoubt = oldest.state === 'in-doubt';
       const window = isInDoubt ? this.#serialWindowMax : this.#window;
       if (inFlight === 0 || inFlight + commands <= window) return true;
       if (!isInDoubt) return false;
