@@ -10,7 +10,6 @@
  * diagnostics only.
  */
 import { isVoter } from './configuration.ts';
-import { lastIndex, lastTerm } from './log.ts';
 import type { MessageOf } from './message.ts';
 import { send, sendAfterDurable } from './outbox.ts';
 import type { VoteRefusal } from './ready.ts';
@@ -27,8 +26,8 @@ function isUpToDate(
   { log }: RaftState,
   { lastLogIndex, lastLogTerm }: MessageOf<'request-vote' | 'pre-vote'>,
 ): boolean {
-  if (lastLogTerm !== lastTerm(log)) return lastLogTerm > lastTerm(log);
-  return lastLogIndex >= lastIndex(log);
+  if (lastLogTerm !== log.lastTerm) return lastLogTerm > log.lastTerm;
+  return lastLogIndex >= log.lastIndex;
 }
 
 /**
@@ -57,7 +56,7 @@ export function isDisruptiveNonVoter(
   if (isVoter(state.configuration, message.from)) return false;
   if (!isUpToDate(state, message)) return true;
   const { log } = state;
-  const isAhead = message.lastLogTerm > lastTerm(log) || message.lastLogIndex > lastIndex(log);
+  const isAhead = message.lastLogTerm > log.lastTerm || message.lastLogIndex > log.lastIndex;
   return hasRecentLeaderContact(state) && !(message.isTransfer && isAhead);
 }
 

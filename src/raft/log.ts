@@ -24,7 +24,7 @@ interface TermRun {
 }
 
 /**
- * The metadata of the entries from `baseIndex + 1` to `lastIndex(log)`.
+ * The metadata of the entries from `baseIndex + 1` to `log.lastIndex`.
  *
  * Invariant: baseIndex <= stableIndex < untakenIndex <= lastIndex + 1.
  */
@@ -32,6 +32,9 @@ export interface Log {
   /** The index of the entry just before the first retained one. `baseTerm` is its term. */
   baseIndex: number;
   baseTerm: number;
+  /** The index and term of the last entry, or those of the base if no entry is retained. */
+  lastIndex: number;
+  lastTerm: number;
   /**
    * Running totals of payload bytes, one per entry, counted from the creation of this log.
    * `bytesThrough[dropped + i]` is the total up to and including entry `baseIndex + 1 + i`.
@@ -82,6 +85,8 @@ export function createLog(recovered: RecoveredLog, membership: RaftMembership = 
   const log: Log = {
     baseIndex: base.index,
     baseTerm: base.term,
+    lastIndex: base.index,
+    lastTerm: base.term,
     bytesThrough: [],
     dropped: 0,
     baseBytes: 0,
@@ -93,17 +98,9 @@ export function createLog(recovered: RecoveredLog, membership: RaftMembership = 
     stableIndex: base.index,
   };
   for (const entry of entries) pushHeader(log, headerOf(entry));
-  log.stableIndex = lastIndex(log);
-  log.untakenIndex = lastIndex(log) + 1;
+  log.stableIndex = log.lastIndex;
+  log.untakenIndex = log.lastIndex + 1;
   return log;
-}
-
-export function lastIndex(log: Log): number {
-  return log.baseIndex + log.bytesThrough.length - log.dropped;
-}
-
-export function lastTerm(log: Log): number {
-  return log.runs.at(-1)?.term ?? log.baseTerm;
 }
 
 /** Copies an entry's header, without the payload. Commands and no-ops share one object shape. */
@@ -124,7 +121,7 @@ export function newestMembership({ memberships }: Log): RaftMembership {
  * the log, or if compaction has discarded that membership.
  */
 export function membershipAt(log: Log, index: number): RaftMembership | undefined {
-  if (index > lastIndex(log)) return undefined;
+  if (index > log.lastIndex) return undefined;
   return log.memberships.findLast((membership) => membership.index <= index);
 }
 
@@ -132,15 +129,18 @@ export function membershipAt(log: Log, index: number): RaftMembership | undefine
 function headerAt(log: Log, index: number): EntryHeader | undefined {
   const term = index > log.baseIndex ? termAt(log, index) : undefined;
   if (term === undefined) return undefined;
-  const other = log.nonCommands.findLast((header) => header.index <= index);
-  if (other?.index === index) return other;
+  // Nearly every entry comes after the last one that is not a command.
+  const mayBeOther = index <= (log.nonCommands.at(-1)?.index ?? 0);
+  const other = mayBeOther ? log.nonCommands.find((header) => header.index === index) : undefined;
+  if (other !== undefined) return other;
   return { index, term, kind: 'command', byteLength: bytesBetween(log, index - 1, index) | 0 };
 }
 
-/** Returns the term at `index`, or undefined unless `baseIndex <= index <= lastIndex(log)`. */
+/** Returns the term at `index`, or undefined unless `baseIndex <= index <= log.lastIndex`. */
 export function termAt(log: Log, index: number): number | undefined {
   if (index === log.baseIndex) return log.baseTerm;
-  if (!(index > log.baseIndex && index <= lastIndex(log))) return undefined;
+  if (!(index > log.baseIndex && index <= log.lastIndex)) return undefined;
+  if (index >= (log.runs.at(-1)?.firstIndex ?? 0)) return log.lastTerm;
   return log.runs.findLast((run) => run.firstIndex <= index)?.term;
 }
 
@@ -162,7 +162,7 @@ export function headersFrom(log: Log, from: number, to: number): EntryHeader[] {
 /** Appends an entry, and keeps its payload until `takeNewEntries` hands it out. */
 export function append(log: Log, header: EntryHeader, payload: Uint8Array): void {
   assert(
-    header.index === lastIndex(log) + 1,
+    header.index === log.lastIndex + 1,
     "A new log entry's index must directly follow the last index.",
   );
   pushHeader(log, header);
@@ -175,8 +175,10 @@ export function truncateFrom(log: Log, index: number): void {
     index > log.baseIndex,
     'The log must not be truncated at a compacted entry, which is committed.',
   );
-  log.bytesThrough.length = slot(log, index);
+  log.bytesThrough.length -= log.lastIndex - index + 1;
   while ((log.runs.at(-1)?.firstIndex ?? 0) >= index) log.runs.pop();
+  log.lastIndex = index - 1;
+  log.lastTerm = log.runs.at(-1)?.term ?? log.baseTerm;
   while ((log.nonCommands.at(-1)?.index ?? 0) >= index) log.nonCommands.pop();
   while (newestMembership(log).index >= index) log.memberships.pop();
   log.untaken.length = Math.max(0, index - log.untakenIndex);
@@ -190,7 +192,7 @@ export function takeNewEntries(log: Log): Entry[] {
   const { untaken, untakenIndex } = log;
   if (untaken.length === 0) return [];
   log.untaken = [];
-  log.untakenIndex = lastIndex(log) + 1;
+  log.untakenIndex = log.lastIndex + 1;
   return untaken.map((payload, i) => {
     const header = headerAt(log, untakenIndex + i);
     assert(header !== undefined, 'Every new payload must have a matching entry in the log.');
@@ -209,7 +211,7 @@ export function takeNewEntries(log: Log): Entry[] {
  * that position.
  */
 export function lastPossibleMatch(log: Log, { index, term }: Position): Position {
-  let limit = Math.min(index, lastIndex(log));
+  let limit = Math.min(index, log.lastIndex);
   for (let i = log.runs.length - 1; i >= 0 && limit > log.baseIndex; i -= 1) {
     const run = log.runs[i];
     if (run === undefined || run.firstIndex > limit) continue;
@@ -240,7 +242,7 @@ export function compactThrough(log: Log, index: number): void {
   log.nonCommands = log.nonCommands.filter((other) => other.index > index);
   while ((log.memberships[1]?.index ?? Number.POSITIVE_INFINITY) <= index) log.memberships.shift();
   const keep = log.runs.findLastIndex((run) => run.firstIndex <= index + 1);
-  log.runs.splice(0, index === lastIndex(log) ? log.runs.length : Math.max(0, keep));
+  log.runs.splice(0, index === log.lastIndex ? log.runs.length : Math.max(0, keep));
 }
 
 /**
@@ -266,9 +268,11 @@ export function restoreLog(log: Log, { index, term }: Position, saved?: RaftMemb
     return;
   }
   log.memberships = [membershipOfSnapshot(saved, log.memberships[0] ?? noMembership)];
-  log.baseBytes = bytesUpTo(log, lastIndex(log));
+  log.baseBytes = bytesUpTo(log, log.lastIndex);
   log.baseIndex = index;
   log.baseTerm = term;
+  log.lastIndex = index;
+  log.lastTerm = term;
   log.bytesThrough = [];
   log.dropped = 0;
   log.runs = [];
@@ -282,8 +286,8 @@ export function restoreLog(log: Log, { index, term }: Position, saved?: RaftMemb
  * if there is none. Compacting through that index leaves a log tail of at least that size.
  */
 export function indexLeaving(log: Log, byteLength: number): number {
-  const limit = bytesUpTo(log, lastIndex(log)) - byteLength;
-  let [low, high] = [log.baseIndex, lastIndex(log)];
+  const limit = bytesUpTo(log, log.lastIndex) - byteLength;
+  let [low, high] = [log.baseIndex, log.lastIndex];
   while (low < high) {
     const middle = Math.ceil((low + high) / 2);
     if (bytesUpTo(log, middle) <= limit) low = middle;
@@ -292,19 +296,14 @@ export function indexLeaving(log: Log, byteLength: number): number {
   return low;
 }
 
-/** Converts a log index to its position in `bytesThrough`. */
-function slot(log: Log, index: number): number {
-  return log.dropped + index - log.baseIndex - 1;
-}
-
 function bytesUpTo(log: Log, index: number): number {
   if (index <= log.baseIndex) return log.baseBytes;
-  return log.bytesThrough[slot(log, index)] ?? log.baseBytes;
+  return log.bytesThrough[log.dropped + index - log.baseIndex - 1] ?? log.baseBytes;
 }
 
 function pushHeader(log: Log, header: EntryHeader): void {
-  const bytes = bytesUpTo(log, lastIndex(log)) + header.byteLength;
-  if (lastTerm(log) !== header.term || log.runs.length === 0) {
+  const bytes = (log.bytesThrough.at(-1) ?? log.baseBytes) + header.byteLength;
+  if (log.lastTerm !== header.term || log.runs.length === 0) {
     log.runs.push({ term: header.term, firstIndex: header.index });
   }
   if (header.kind === 'configuration' && header.configuration !== undefined) {
@@ -315,4 +314,6 @@ function pushHeader(log: Log, header: EntryHeader): void {
   }
   if (header.kind !== 'command') log.nonCommands.push(header);
   log.bytesThrough.push(bytes);
+  log.lastIndex = header.index;
+  log.lastTerm = header.term;
 }

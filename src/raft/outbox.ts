@@ -6,7 +6,6 @@
  * - `messagesAfterDurable` vouch for the node's term, vote or log, so the caller must hold them
  *   back until the batch is on stable storage.
  */
-import { lastIndex } from './log.ts';
 import type { MessageBody, NodeId, OutboundMessage } from './message.ts';
 import type { RaftState } from './state.ts';
 
@@ -55,7 +54,7 @@ export function acknowledge(
     success: true,
     matchIndex,
     prevLogIndex,
-    lastLogIndex: lastIndex(state.log),
+    lastLogIndex: state.log.lastIndex,
   });
 }
 

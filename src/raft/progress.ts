@@ -19,7 +19,7 @@
  *                    matchIndex        nextIndex - 1   lastIndex
  */
 import type { RaftMembership } from './configuration.ts';
-import { bytesBetween, type Log, lastIndex } from './log.ts';
+import { bytesBetween, type Log } from './log.ts';
 import type { NodeId } from './message.ts';
 
 /**
@@ -145,7 +145,7 @@ export function isSendDue(progress: Progress, log: Log, window: InflightLimits):
   if (progress.state === 'probe') return !progress.probeSent;
   if (progress.state === 'snapshot') return progress.transfer?.isSent === false;
   return (
-    progress.nextIndex <= lastIndex(log) && fitsWindow(progress, log, window, progress.nextIndex)
+    progress.nextIndex <= log.lastIndex && fitsWindow(progress, log, window, progress.nextIndex)
   );
 }
 
@@ -159,7 +159,7 @@ export function lastToSend(
   window: InflightLimits,
   before: number,
 ): number {
-  const end = lastIndex(log);
+  const end = log.lastIndex;
   let last = before;
   while (last < end) {
     const index = last + 1;

@@ -18,7 +18,6 @@
  * rejects other candidates. Read leases use a separate clock that never pauses (`timers.leaseNow`),
  * so they expire during quiescence.
  */
-import { lastIndex } from './log.ts';
 import type { LeaderState, RaftState } from './state.ts';
 
 /**
@@ -80,7 +79,7 @@ export function shouldAnnounceQuiescence(state: RaftState, leadership: LeaderSta
 
 /** Whether every entry is committed and stored on all nodes, with no read or transfer pending. */
 function hasNothingToDo({ log, commitIndex, reads }: RaftState, leadership: LeaderState): boolean {
-  const last = lastIndex(log);
+  const last = log.lastIndex;
   if (commitIndex < last || log.stableIndex < last) return false;
   for (const { matchIndex } of leadership.progress.values()) if (matchIndex < last) return false;
   return leadership.transferee === undefined && reads.waiting.length === 0;

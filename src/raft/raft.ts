@@ -12,7 +12,7 @@
 
 import { compact, recordApplied, recordSnapshot } from './compaction.ts';
 import type { Configuration, RaftMembership } from './configuration.ts';
-import { indexLeaving, lastIndex, lastTerm, membershipAt, termAt } from './log.ts';
+import { indexLeaving, membershipAt, termAt } from './log.ts';
 import type { MemberChange } from './membership/change.ts';
 import { type ChangeOptions, isCaughtUp, proposeChange } from './membership/reconfiguration.ts';
 import type { Message, NodeId } from './message.ts';
@@ -30,7 +30,7 @@ import type {
   Role,
   TransferResult,
 } from './ready.ts';
-import { confirmDurable, isReadyDue, takeReady } from './ready-builder.ts';
+import { confirmDurable, isOutputDue, isReadyDue, takeReady } from './ready-builder.ts';
 import { handleUnreachable } from './replication.ts';
 import { campaign } from './roles/candidate.ts';
 import { tickElection } from './roles/follower.ts';
@@ -243,6 +243,11 @@ export class Raft {
     return isReadyDue(this.#state);
   }
 
+  /** @internal Like `hasReady`, for a caller that reads `commitIndex` without a `Ready`. */
+  hasOutput(): boolean {
+    return isOutputDue(this.#state);
+  }
+
   /**
    * Returns the pending work as one batch: what to persist, send and apply, and which reads to
    * serve. Each batch is returned only once, so you must process every one.
@@ -425,12 +430,12 @@ export class Raft {
 
   /** The index of the last entry in the log. */
   get lastLogIndex(): number {
-    return lastIndex(this.#state.log);
+    return this.#state.log.lastIndex;
   }
 
   /** The term of the last entry in the log. */
   get lastLogTerm(): number {
-    return lastTerm(this.#state.log);
+    return this.#state.log.lastTerm;
   }
 
   /** The highest index up to which the log is on this node's stable storage. */

@@ -21,21 +21,25 @@ import { createOutbox, hardStateOf, type RaftState } from './state.ts';
 
 /** Whether there is pending work, that is, whether `takeReady` would return a non-empty batch. */
 export function isReadyDue(state: RaftState): boolean {
-  const { outbox, handed, log, leadership } = state;
+  return state.commitIndex > state.handed.commitIndex || isOutputDue(state);
+}
+
+/** Like `isReadyDue`, except that a new commit index alone does not count. */
+export function isOutputDue(state: RaftState): boolean {
+  const { outbox, handed, log, leadership, reads } = state;
   return (
     log.untaken.length > 0 ||
     outbox.messages.length > 0 ||
     outbox.messagesAfterDurable.length > 0 ||
     outbox.snapshotParts.length > 0 ||
-    state.commitIndex > handed.commitIndex ||
     outbox.reads.length > 0 ||
     outbox.readsAborted.length > 0 ||
     isHardStateNew(state) ||
     isLeadershipNew(state) ||
     state.membership !== handed.membership ||
-    isReadRequestDue(state) ||
-    (leadership !== undefined &&
-      (areAppendsDue(state, leadership) || isChangeDue(state, leadership)))
+    (reads.waiting.length > 0 && isReadRequestDue(state)) ||
+    (leadership !== undefined && areAppendsDue(state, leadership)) ||
+    (leadership?.isChanging === true && isChangeDue(state, leadership))
   );
 }
 
@@ -46,12 +50,12 @@ export function isReadyDue(state: RaftState): boolean {
  * step of a membership change, the ReadIndex request for all waiting reads, and AppendEntries.
  */
 export function takeReady(state: RaftState): Ready {
-  if (state.leadership !== undefined && isChangeDue(state, state.leadership)) {
+  if (state.leadership?.isChanging && isChangeDue(state, state.leadership)) {
     advanceChange(state, state.leadership);
   }
-  sendReadRequest(state);
+  if (state.reads.waiting.length > 0) sendReadRequest(state);
   if (state.leadership !== undefined) sendAppends(state, state.leadership);
-  dropObsoleteSnapshotParts(state);
+  if (state.outbox.snapshotParts.length > 0) dropObsoleteSnapshotParts(state);
   const { outbox, handed } = state;
   const hardState = isHardStateNew(state) ? hardStateOf(state) : undefined;
   const leadership = isLeadershipNew(state) ? leadershipOf(state) : undefined;
@@ -122,12 +126,13 @@ export function confirmDurable(state: RaftState, { index, term, batch }: Durable
   }
   const { durableHardState } = handed;
   if (
+    state.role === 'candidate' &&
     durableHardState.currentTerm === state.currentTerm &&
     durableHardState.votedFor === state.id
   ) {
     recordOwnVote(state);
   }
-  advanceCommit(state);
+  if (state.leadership !== undefined) advanceCommit(state, state.leadership);
 }
 
 function isHardStateNew({ handed, currentTerm, votedFor }: RaftState): boolean {

@@ -12,14 +12,7 @@
  * headers, and the caller adds the payloads.
  */
 import { assert } from './assert.ts';
-import {
-  headersFrom,
-  type Log,
-  lastIndex,
-  lastPossibleMatch,
-  type Position,
-  termAt,
-} from './log.ts';
+import { headersFrom, type Log, lastPossibleMatch, type Position, termAt } from './log.ts';
 import type { MessageOf, NodeId } from './message.ts';
 import { send } from './outbox.ts';
 import { becomeProbe, becomeReplicate, isSendDue, lastToSend, type Progress } from './progress.ts';
@@ -121,7 +114,7 @@ export function handleAppendResponse(
   // Any AppendEntries, even a delayed or duplicated one, has restarted the follower's election
   // timer, so quiescence has to be announced again.
   state.leadership.quiescenceAnnouncedAt = undefined;
-  if (message.success) handleAppendSuccess(state, peer, message);
+  if (message.success) handleAppendSuccess(state, state.leadership, peer, message);
   else handleAppendRejection(state, peer, message);
 }
 
@@ -148,9 +141,8 @@ export function handleUnreachable(leadership: LeaderState, id: NodeId): void {
  * On a leader, advances the commit index to the highest entry of the current term that is durable
  * on a quorum. Also advances `replicatedByAll`, the index that is durable on every member.
  */
-export function advanceCommit(state: RaftState): void {
-  const { log, configuration, id, leadership } = state;
-  if (leadership === undefined) return;
+export function advanceCommit(state: RaftState, leadership: LeaderState): void {
+  const { log, configuration, id } = state;
   const { progress } = leadership;
   const index = quorumValue(configuration, (voter) =>
     // As on any other node, the leader's own entries count only once they are durable.
@@ -168,12 +160,13 @@ export function advanceCommit(state: RaftState): void {
 /** Handles a successful response: advances the peer's `matchIndex`, and then the commit index. */
 function handleAppendSuccess(
   state: RaftState,
+  leadership: LeaderState,
   peer: Progress,
   message: MessageOf<'append-entries-response'>,
 ): void {
   const { matchIndex } = message;
   assert(
-    matchIndex <= lastIndex(state.log),
+    matchIndex <= state.log.lastIndex,
     "A follower must not acknowledge an index beyond the end of the leader's log.",
     'peer',
   );
@@ -188,7 +181,7 @@ function handleAppendSuccess(
   const isInstalled = matchIndex >= (peer.transfer?.index ?? Number.POSITIVE_INFINITY);
   if (peer.state === 'probe' || isInstalled) becomeReplicate(peer);
   if (!hasAdvanced) return;
-  advanceCommit(state);
+  advanceCommit(state, leadership);
   sendTimeoutNowIfCaughtUp(state, peer);
 }
 
@@ -243,7 +236,7 @@ function switchToSnapshotIfCompacted({ log, snapshot }: RaftState, peer: Progres
  */
 export function sendTimeoutNowIfCaughtUp(state: RaftState, peer: Progress): void {
   const { leadership, log } = state;
-  if (leadership?.transferee !== peer.id || peer.matchIndex !== lastIndex(log)) return;
+  if (leadership?.transferee !== peer.id || peer.matchIndex !== log.lastIndex) return;
   // A leader that has lost its vote in a membership change sends TimeoutNow when it steps down.
   if (leadership.isLeaving) return;
   leadership.isLeaseForfeited = true;

@@ -9,7 +9,7 @@
  */
 import { assert } from './assert.ts';
 import type { Configuration, RaftMembership } from './configuration.ts';
-import { createLog, type Log, lastIndex, lastTerm, membershipAt, newestMembership } from './log.ts';
+import { createLog, type Log, membershipAt, newestMembership } from './log.ts';
 import type { HardState, NodeId, OutboundMessage, SnapshotPart } from './message.ts';
 import type { ResolvedRaftOptions } from './options.ts';
 import type { Progress } from './progress.ts';
@@ -34,7 +34,7 @@ export interface RaftState {
   leaderId: NodeId | undefined;
 
   readonly log: Log;
-  /** Invariant: lastApplied <= commitIndex <= lastIndex(log), and neither of the two decreases. */
+  /** Invariant: lastApplied <= commitIndex <= log.lastIndex, and neither of the two decreases. */
   commitIndex: number;
   lastApplied: number;
   /**
@@ -335,7 +335,7 @@ export function verifiedThrough({
   verifiedIndex,
   commitIndex,
 }: RaftState): number {
-  if (lastTerm(log) === currentTerm) return lastIndex(log);
+  if (log.lastTerm === currentTerm) return log.lastIndex;
   return Math.max(verifiedIndex, commitIndex);
 }
 

@@ -4,7 +4,6 @@
  * never modify it.
  */
 
-import { lastIndex, lastTerm } from './log.ts';
 import { mayCampaign } from './membership/adoption.ts';
 import type { NodeId } from './message.ts';
 import { inflight } from './progress.ts';
@@ -23,8 +22,8 @@ export function statusOf(state: RaftState): RaftStatus {
     ...(leaderId === undefined ? undefined : { leaderId }),
     commitIndex: state.commitIndex,
     lastApplied: state.lastApplied,
-    lastLogIndex: lastIndex(log),
-    lastLogTerm: lastTerm(log),
+    lastLogIndex: log.lastIndex,
+    lastLogTerm: log.lastTerm,
     firstLogIndex: log.baseIndex + 1,
     stableIndex: log.stableIndex,
     replicatedByAll: state.replicatedByAll,

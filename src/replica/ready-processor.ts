@@ -107,7 +107,7 @@ export class ReadyProcessor {
   }
 
   #process(leaderSyncs: 'now' | 'later'): void {
-    while (this.#raft.hasReady()) {
+    while (this.#raft.hasOutput()) {
       const ready = this.#raft.ready();
       if (ready.membership) {
         this.#changes.publish();
@@ -135,7 +135,7 @@ export class ReadyProcessor {
     }
     // Send before appending, so that the followers store the entries in parallel with the leader
     // (dissertation §10.2.1).
-    this.#sender.send(messages, entries);
+    if (messages.length > 0) this.#sender.send(messages, entries);
     if (entries.length > 0 && this.#storage.append(entries) === 'full') {
       throw new Error(
         'The log rejected an append as full, although it had reported free space. This is a ' +
@@ -166,7 +166,7 @@ export class ReadyProcessor {
     this.#unsynced = undefined;
     let isLate = false;
     this.#storage.sync(() => {
-      this.#sender.send(messagesAfterDurable);
+      if (messagesAfterDurable.length > 0) this.#sender.send(messagesAfterDurable);
       this.#raft.durable(index, term, batch);
       if (isLate) this.#options.onDurable();
     });

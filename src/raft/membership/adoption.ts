@@ -7,7 +7,7 @@
  * index up to which all members have stored the log.
  */
 import { isMember, isVoter, membersOf } from '../configuration.ts';
-import { lastIndex, membershipAt, newestMembership } from '../log.ts';
+import { membershipAt, newestMembership } from '../log.ts';
 import type { RaftState } from '../state.ts';
 
 /**
@@ -44,7 +44,7 @@ export function learnReplicatedByAll(state: RaftState, index: number): void {
  */
 export function mayCampaign(state: RaftState): boolean {
   const { id, log, membership, commitIndex } = state;
-  if (lastIndex(log) < state.committedElsewhere) return false;
+  if (log.lastIndex < state.committedElsewhere) return false;
   if (isVoter(membership.configuration, id)) return true;
   if (membership.index <= commitIndex) return false;
   const before = membershipAt(log, membership.index - 1);

@@ -12,7 +12,7 @@
  * the caller has been notified of C_new.
  */
 import { type Configuration, isMember, isVoter, membersOf } from '../configuration.ts';
-import { append, lastIndex } from '../log.ts';
+import { append } from '../log.ts';
 import type { NodeId } from '../message.ts';
 import { send } from '../outbox.ts';
 import { createProgress, type Progress } from '../progress.ts';
@@ -82,7 +82,7 @@ export function isChangeDue(state: RaftState, leadership: LeaderState): boolean 
   const { commitIndex, membership, configuration, log } = state;
   if (commitIndex < Math.max(membership.index, leadership.termStartIndex)) return false;
   const isTransferring = leadership.transferee !== undefined;
-  if (leadership.isLeaving) return commitIndex === lastIndex(log) || !isTransferring;
+  if (leadership.isLeaving) return commitIndex === log.lastIndex || !isTransferring;
   // Do not append C_new during a leadership transfer. The extra entry would put the target behind
   // again, and might remove it from the voters.
   return configuration.outgoing === undefined || !isTransferring;
@@ -125,7 +125,7 @@ function appendConfiguration(
   configuration: Configuration,
 ): void {
   const { log, currentTerm: term, timers } = state;
-  const index = lastIndex(log) + 1;
+  const index = log.lastIndex + 1;
   const payload = state.options.encodeConfiguration(configuration);
   const { byteLength } = payload;
   append(log, { index, term, kind: 'configuration', byteLength, configuration }, payload);
@@ -142,14 +142,15 @@ function appendConfiguration(
  * Stops replicating to the peers whose removal is now committed. A final AppendEntries lets them
  * know about that commit.
  */
-function dropRemovedPeers(state: RaftState, { progress }: LeaderState): void {
+function dropRemovedPeers(state: RaftState, leadership: LeaderState): void {
+  const { progress } = leadership;
   for (const peer of progress.values()) {
     if (isMember(state.configuration, peer.id)) continue;
     if (peer.state === 'replicate' && peer.nextIndex > state.log.baseIndex) sendAppend(state, peer);
     progress.delete(peer.id);
   }
   // The removed peers no longer hold back `replicatedByAll`.
-  advanceCommit(state);
+  advanceCommit(state, leadership);
 }
 
 /**

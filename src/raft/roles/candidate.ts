@@ -8,7 +8,6 @@
  * and vote are on stable storage.
  */
 import { isVoter, votersOf } from '../configuration.ts';
-import { lastIndex, lastTerm } from '../log.ts';
 import { mayCampaign } from '../membership/adoption.ts';
 import type { NodeId } from '../message.ts';
 import { send, sendAfterDurable } from '../outbox.ts';
@@ -61,7 +60,7 @@ function otherVoters({ configuration, id }: RaftState): NodeId[] {
 
 /** Returns the position of the last entry, which voters compare with their own logs (§5.4.1). */
 function lastLogPosition({ log }: RaftState): { lastLogIndex: number; lastLogTerm: number } {
-  return { lastLogIndex: lastIndex(log), lastLogTerm: lastTerm(log) };
+  return { lastLogIndex: log.lastIndex, lastLogTerm: log.lastTerm };
 }
 
 interface VoteResponse {

@@ -8,7 +8,7 @@
  * durable, whereas responses to heartbeats are sent immediately.
  */
 import { assert } from '../assert.ts';
-import { append, headerOf, lastIndex, lastPossibleMatch, termAt, truncateFrom } from '../log.ts';
+import { append, headerOf, lastPossibleMatch, termAt, truncateFrom } from '../log.ts';
 import { adoptConfiguration, learnReplicatedByAll, mayCampaign } from '../membership/adoption.ts';
 import type { MessageOf } from '../message.ts';
 import { acknowledge, send, sendAfterDurable } from '../outbox.ts';
@@ -108,7 +108,7 @@ export function rejectAppend(
     prevLogIndex,
     conflictIndex,
     conflictTerm: termAt(log, conflictIndex) ?? log.baseTerm,
-    lastLogIndex: lastIndex(log),
+    lastLogIndex: log.lastIndex,
   });
 }
 

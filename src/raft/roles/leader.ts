@@ -7,7 +7,7 @@
  * advances the commit index.
  */
 import { isMember, isVoter } from '../configuration.ts';
-import { append, bytesBetween, lastIndex } from '../log.ts';
+import { append, bytesBetween } from '../log.ts';
 import type { MessageOf, NodeId } from '../message.ts';
 import { endQuiescence, shouldAnnounceQuiescence } from '../quiescence.ts';
 import { quorumValue } from '../quorum.ts';
@@ -70,7 +70,7 @@ export function propose(state: RaftState, payload: Uint8Array): ProposeResult {
   if (held > 0 && byteLength > 0 && held + byteLength > options.uncommittedBytesMax) {
     return { accepted: false, reason: 'uncommitted-limit', leaderId: state.id };
   }
-  const index = lastIndex(log) + 1;
+  const index = log.lastIndex + 1;
   append(log, { index, term: currentTerm, kind: 'command', byteLength }, payload);
   return { accepted: true, index, term: currentTerm };
 }
@@ -109,7 +109,7 @@ function uncommittedBytes(
   { log, commitIndex }: RaftState,
   { termStartIndex }: LeaderState,
 ): number {
-  return bytesBetween(log, Math.max(commitIndex, termStartIndex), lastIndex(log));
+  return bytesBetween(log, Math.max(commitIndex, termStartIndex), log.lastIndex);
 }
 
 /**

@@ -13,7 +13,7 @@
  */
 import { assert } from '../assert.ts';
 import { isVoter, membersOf } from '../configuration.ts';
-import { append, lastIndex } from '../log.ts';
+import { append } from '../log.ts';
 import type { NodeId } from '../message.ts';
 import { createProgress, type Progress } from '../progress.ts';
 import { abortReads } from '../reads/read-index.ts';
@@ -84,7 +84,7 @@ export function becomeCandidate(state: RaftState): void {
 export function becomeLeader(state: RaftState): void {
   assert(state.role === 'candidate', 'Only a candidate can become leader.');
   const { id, configuration, log, timers, currentTerm } = state;
-  const termStartIndex = lastIndex(log) + 1;
+  const termStartIndex = log.lastIndex + 1;
   const progress = new Map<NodeId, Progress>();
   for (const peer of membersOf(configuration)) {
     if (peer === id) continue;

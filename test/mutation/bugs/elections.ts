@@ -137,8 +137,8 @@ export const elections: readonly Mutant[] = [
     edits: [
       {
         file: 'raft/election.ts',
-        find: 'if (lastLogTerm !== lastTerm(log))',
-        replace: 'return true;\n    if (lastLogTerm !== lastTerm(log))',
+        find: 'if (lastLogTerm !== log.lastTerm)',
+        replace: 'return true;\n    if (lastLogTerm !== log.lastTerm)',
       },
     ],
   },
@@ -153,18 +153,18 @@ export const elections: readonly Mutant[] = [
     edits: [
       {
         file: 'raft/election.ts',
-        find: 'if (lastLogTerm !== lastTerm(log))',
-        replace: 'if (lastLogIndex !== lastIndex(log))',
+        find: 'if (lastLogTerm !== log.lastTerm)',
+        replace: 'if (lastLogIndex !== log.lastIndex)',
       },
       {
         file: 'raft/election.ts',
-        find: 'return lastLogTerm > lastTerm(log);',
-        replace: 'return lastLogIndex > lastIndex(log);',
+        find: 'return lastLogTerm > log.lastTerm;',
+        replace: 'return lastLogIndex > log.lastIndex;',
       },
       {
         file: 'raft/election.ts',
-        find: 'return lastLogIndex >= lastIndex(log);',
-        replace: 'return lastLogTerm >= lastTerm(log);',
+        find: 'return lastLogIndex >= log.lastIndex;',
+        replace: 'return lastLogTerm >= log.lastTerm;',
       },
     ],
   },

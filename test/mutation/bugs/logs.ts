@@ -57,7 +57,7 @@ export const logs: readonly Mutant[] = [
       {
         file: 'raft/roles/follower.ts',
         find: 'prevLogIndex < log.baseIndex || termAt(log, prevLogIndex) === message.prevLogTerm',
-        replace: 'prevLogIndex <= lastIndex(log)',
+        replace: 'prevLogIndex <= log.lastIndex',
       },
     ],
   },
@@ -72,7 +72,7 @@ export const logs: readonly Mutant[] = [
       {
         file: 'raft/state.ts',
         find: 'Math.min(leaderCommit, verifiedThrough(state))',
-        replace: 'Math.min(leaderCommit, lastIndex(state.log))',
+        replace: 'Math.min(leaderCommit, state.log.lastIndex)',
       },
       {
         file: 'raft/replication.ts',
@@ -169,7 +169,7 @@ export const logs: readonly Mutant[] = [
       {
         file: 'raft/replication.ts',
         find: 'voter === id ? log.stableIndex',
-        replace: 'voter === id ? lastIndex(log)',
+        replace: 'voter === id ? log.lastIndex',
       },
     ],
   },

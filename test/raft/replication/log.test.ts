@@ -12,9 +12,7 @@ import {
   createLog,
   headersFrom,
   type Log,
-  lastIndex,
   lastPossibleMatch,
-  lastTerm,
   takeNewEntries,
   termAt,
   truncateFrom,
@@ -108,8 +106,8 @@ function apply(log: Log, model: Model, change: Change): void {
 }
 
 function compare(log: Log, { base, entries }: Model): boolean {
-  if (lastIndex(log) !== entries.length) return false;
-  if (lastTerm(log) !== (entries.at(-1)?.term ?? 0)) return false;
+  if (log.lastIndex !== entries.length) return false;
+  if (log.lastTerm !== (entries.at(-1)?.term ?? 0)) return false;
   for (let index = base; index <= entries.length; index += 1) {
     if (termAt(log, index) !== (entries[index - 1]?.term ?? 0)) return false;
     const bytes = entries.slice(index).reduce((sum, entry) => sum + entry.bytes, 0);
@@ -146,7 +144,7 @@ test('repeated compaction frees the memory of the compacted entries, and leaves 
   for (let index = 1; index <= 999; index += 1) compactThrough(log, index);
 
   t.true(log.bytesThrough.length < 600, `${log.bytesThrough.length} rows for one entry`);
-  t.is(lastIndex(log), 1000);
+  t.is(log.lastIndex, 1000);
   t.is(termAt(log, 1000), 1);
   t.is(bytesBetween(log, 999, 1000), '1000/1'.length);
 });
@@ -160,7 +158,7 @@ test('a recovered log can start before its snapshot, and keeps its first entry o
 
   t.deepEqual([withTerm.baseIndex, termAt(withTerm, 3), termAt(withTerm, 4)], [3, 1, 2]);
   t.deepEqual([without.baseIndex, termAt(without, 3), termAt(without, 4)], [4, undefined, 2]);
-  t.deepEqual([lastIndex(withTerm), lastIndex(without)], [6, 6]);
+  t.deepEqual([withTerm.lastIndex, without.lastIndex], [6, 6]);
 });
 
 test('truncating the log lowers stableIndex to the last remaining entry', (t) => {
