@@ -237,6 +237,7 @@ function deviceOf(directory: string): number | undefined {
 type Derived =
   | 'preVote'
   | 'checkQuorum'
+  | 'sparesPeers'
   | 'leaseDriftTicks'
   | 'inflightEntriesMax'
   | 'inflightBytesMax'
@@ -256,6 +257,7 @@ export function raftOptionsOf(
     electionTicksMax: Math.max(electionTicksMin + 1, Math.floor(electionTimeout.maxMs / tickMs)),
     preVote: options.preVote,
     checkQuorum: options.checkQuorum,
+    sparesPeers: true,
     leaseDriftTicks: Math.min(electionTicksMin, Math.ceil(leaseDriftMs / tickMs)),
     appendBytesMax: entryBytesMax,
     inflightEntriesMax: options.inflightEntriesMax,

@@ -97,6 +97,11 @@ export interface RaftOptions {
    * true.
    */
   readonly checkQuorum?: boolean | undefined;
+  /**
+   * @internal Whether a leader sends entries in bulk to the peers that no majority needs
+   * (`spare-peers.ts`). Use the same value on all nodes. Default: false.
+   */
+  readonly sparesPeers?: boolean | undefined;
   /** The maximum number of unacknowledged entries per follower. Default: 1,024. */
   readonly inflightEntriesMax?: number | undefined;
   /**
@@ -176,6 +181,7 @@ export function resolveOptions(options: RaftOptions): ResolvedRaftOptions {
     encodeConfiguration: options.encodeConfiguration ?? (() => new Uint8Array(0)),
     preVote: options.preVote ?? true,
     checkQuorum: options.checkQuorum ?? true,
+    sparesPeers: options.sparesPeers ?? false,
     inflightEntriesMax: options.inflightEntriesMax ?? 1024,
     inflightBytesMax: options.inflightBytesMax ?? 8 * mebibyte,
     appendBytesMax: options.appendBytesMax ?? mebibyte,

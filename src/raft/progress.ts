@@ -41,6 +41,11 @@ export interface Progress {
   matchIndex: number;
   /** The first index not sent yet (in `replicate`), or the index to try next (in `probe`). */
   nextIndex: number;
+  /**
+   * In `replicate`, an AppendEntries is due only if it would start at or before this index. It is
+   * `Infinity` unless the peer is spare (`spare-peers.ts`).
+   */
+  dueThrough: number;
   /** Whether the single AppendEntries of the `probe` state is waiting for its response. */
   probeSent: boolean;
   /** Whether a send to the peer failed. Replication is paused until the peer responds. */
@@ -63,6 +68,8 @@ export interface Progress {
   lastContactAt: number;
   /** The id of the newest ReadIndex request that the peer has acknowledged. */
   ackedReadId: number;
+  /** The id of the ReadIndex request that the peer was not sent because it was spare, or 0. */
+  skippedReadId: number;
   /**
    * The send time of the newest heartbeat that the peer acknowledged, on the leader's lease clock.
    */
@@ -100,6 +107,7 @@ export function createProgress(id: NodeId, { nextIndex, now }: ProgressStart): P
     state: 'probe',
     matchIndex: 0,
     nextIndex,
+    dueThrough: Number.POSITIVE_INFINITY,
     probeSent: false,
     isUnreachable: false,
     retry: 'none',
@@ -109,6 +117,7 @@ export function createProgress(id: NodeId, { nextIndex, now }: ProgressStart): P
     transfer: undefined,
     lastContactAt: now,
     ackedReadId: 0,
+    skippedReadId: 0,
     ackedSentAt: Number.NEGATIVE_INFINITY,
   };
 }
@@ -144,9 +153,9 @@ export function isSendDue(progress: Progress, log: Log, window: InflightLimits):
   if (progress.retry !== 'none') return true;
   if (progress.state === 'probe') return !progress.probeSent;
   if (progress.state === 'snapshot') return progress.transfer?.isSent === false;
-  return (
-    progress.nextIndex <= log.lastIndex && fitsWindow(progress, log, window, progress.nextIndex)
-  );
+  const { nextIndex, dueThrough } = progress;
+  if (nextIndex > dueThrough || nextIndex > log.lastIndex) return false;
+  return fitsWindow(progress, log, window, nextIndex);
 }
 
 /**
@@ -184,7 +193,12 @@ export function inflight(progress: Progress, log: Log): { entries: number; bytes
  * Whether the window allows all entries up to `index` to be in flight. The first entry always fits,
  * however large it is.
  */
-function fitsWindow(progress: Progress, log: Log, window: InflightLimits, index: number): boolean {
+export function fitsWindow(
+  progress: Progress,
+  log: Log,
+  window: InflightLimits,
+  index: number,
+): boolean {
   // A probe is the only message in flight, so its window starts at its own first entry.
   const from = progress.state === 'probe' ? progress.nextIndex - 1 : progress.matchIndex;
   if (index === from + 1) return true;

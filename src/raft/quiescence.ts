@@ -18,6 +18,7 @@
  * rejects other candidates. Read leases use a separate clock that never pauses (`timers.leaseNow`),
  * so they expire during quiescence.
  */
+import { electionTimeout, endSparing, isStreaming } from './spare-peers.ts';
 import type { LeaderState, RaftState } from './state.ts';
 
 /**
@@ -38,30 +39,43 @@ export function elapse(state: RaftState, ticks: number): void {
  * Infinity while it is quiescent.
  */
 export function dueTicks(state: RaftState): number {
-  const { timers, options, leadership, commitIndex } = state;
+  const { timers, options, leadership } = state;
   if (isQuiescent(state)) return Number.POSITIVE_INFINITY;
-  if (leadership !== undefined && shouldAnnounceQuiescence(state, leadership)) return 1;
-  const { now, heartbeatSentAt, electionResetAt, electionTicks } = timers;
-  for (const { commitSent, matchIndex } of leadership?.progress.values() ?? []) {
-    // The next tick sends this follower the new commit index, unless an AppendEntries does so
-    // first.
-    if (commitSent < Math.min(matchIndex, commitIndex)) return 1;
-  }
+  if (leadership !== undefined && needsNextTick(state, leadership)) return 1;
+  const { now, heartbeatSentAt, electionResetAt } = timers;
   const dueAt =
     leadership === undefined
-      ? Math.max(electionResetAt + electionTicks, timers.electionNotBefore)
+      ? Math.max(electionResetAt + electionTimeout(state), timers.electionNotBefore)
       : heartbeatSentAt + options.heartbeatTicks;
   return Math.min(Math.max(1, dueAt - now), options.heartbeatTicks);
+}
+
+/** Whether a leader has something to do at its next tick, even if no heartbeat is due. */
+function needsNextTick(state: RaftState, leadership: LeaderState): boolean {
+  const { commitIndex, log, reads, options } = state;
+  // The tick checks whether the quick peers are late.
+  if (leadership.hasSpares && commitIndex < log.lastIndex) return true;
+  if (options.sparesPeers && reads.pendingReadId > 0) return true;
+  if (isStreaming(state, leadership)) return false;
+  for (const { commitSent, matchIndex } of leadership.progress.values()) {
+    // The tick sends this follower the new commit index, unless an AppendEntries does so first.
+    if (commitSent < Math.min(matchIndex, commitIndex)) return true;
+  }
+  return shouldAnnounceQuiescence(state, leadership);
 }
 
 /**
  * Wakes the node because a client is waiting, a node is campaigning, or the members or the leader
  * are changing. A follower resumes its election timer. A leader keeps sending heartbeats for at
- * least an election timeout, starting at its next tick if it had announced quiescence.
+ * least an election timeout, starting at its next tick if it had announced quiescence, and it
+ * spares no peer.
  */
-export function endQuiescence({ timers, leadership, options }: RaftState): void {
+export function endQuiescence(state: RaftState): void {
+  const { timers, leadership, options } = state;
   timers.isLeaderQuiescent = false;
+  state.maySpare = false;
   if (leadership === undefined) return;
+  endSparing(leadership);
   leadership.lastBusyAt = timers.leaseNow;
   if (leadership.quiescenceAnnouncedAt === undefined) return;
   leadership.quiescenceAnnouncedAt = undefined;
@@ -74,7 +88,7 @@ export function endQuiescence({ timers, leadership, options }: RaftState): void 
 export function shouldAnnounceQuiescence(state: RaftState, leadership: LeaderState): boolean {
   if (leadership.quiescenceAnnouncedAt !== undefined) return false;
   const isIdle = state.timers.leaseNow - leadership.lastBusyAt >= state.options.electionTicksMax;
-  return isIdle && hasNothingToDo(state, leadership);
+  return isIdle && !isStreaming(state, leadership) && hasNothingToDo(state, leadership);
 }
 
 /** Whether every entry is committed and stored on all nodes, with no read or transfer pending. */
@@ -89,7 +103,7 @@ function hasNothingToDo({ log, commitIndex, reads }: RaftState, leadership: Lead
  * Whether the node's timers are paused. A follower is quiescent once its leader has announced it. A
  * leader is quiescent once every peer has acknowledged the announcement.
  */
-function isQuiescent(state: RaftState): boolean {
+export function isQuiescent(state: RaftState): boolean {
   const { leadership, leaderId, timers } = state;
   if (leadership === undefined) return timers.isLeaderQuiescent && leaderId !== undefined;
   const { quiescenceAnnouncedAt, progress } = leadership;

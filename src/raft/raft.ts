@@ -17,7 +17,7 @@ import type { MemberChange } from './membership/change.ts';
 import { type ChangeOptions, isCaughtUp, proposeChange } from './membership/reconfiguration.ts';
 import type { Message, NodeId } from './message.ts';
 import { type RaftOptions, resolveOptions } from './options.ts';
-import { dueTicks, elapse, endQuiescence } from './quiescence.ts';
+import { dueTicks, elapse, endQuiescence, isQuiescent } from './quiescence.ts';
 import { holdsLease } from './reads/lease.ts';
 import { queueRead } from './reads/read-index.ts';
 import type {
@@ -37,10 +37,12 @@ import { tickElection } from './roles/follower.ts';
 import { hasRecentQuorumContact, propose, tickLeader, transferLeadership } from './roles/leader.ts';
 import { handleLeaderEnded } from './roles/succession.ts';
 import { completeInstall, oldestTransfer, rejectInstall, restartTransfer } from './snapshot.ts';
+import { heldAfter, isStreaming, releaseIfIdle } from './spare-peers.ts';
 import {
   createState,
   hasRecentLeaderContact,
   type RaftState,
+  type RaftView,
   type SnapshotPosition,
 } from './state.ts';
 import { electionOf, recentlyActivePeers, statusOf } from './status.ts';
@@ -111,6 +113,7 @@ export class Raft {
     elapse(state, elapsedTicks);
     state.timers.tickedAt = state.timers.now;
     if (isAwaited) endQuiescence(state);
+    else state.maySpare = state.options.sparesPeers;
     if (state.leadership !== undefined) tickLeader(state, state.leadership);
     else tickElection(state);
   }
@@ -122,6 +125,16 @@ export class Raft {
    */
   get dueTicks(): number {
     return dueTicks(this.#state);
+  }
+
+  /** @internal Whether the node's timers are stopped because the cluster is idle. */
+  get isQuiescent(): boolean {
+    return isQuiescent(this.#state);
+  }
+
+  /** @internal The live fields behind the getters, for code that reads many in each iteration. */
+  get view(): RaftView {
+    return this.#state;
   }
 
   /** The total number of ticks that have passed since this node started. */
@@ -275,6 +288,25 @@ export class Raft {
   reportUnreachable(id: NodeId): void {
     const { leadership } = this.#state;
     if (leadership !== undefined) handleUnreachable(leadership, id);
+  }
+
+  /**
+   * @internal Lets an idle leader send the spare peers their entries (`spare-peers.ts`). Call it
+   * after responding to clients, who then do not wait for that. Returns true if a `Ready` is due.
+   */
+  releaseIfIdle(): boolean {
+    return releaseIfIdle(this.#state);
+  }
+
+  /** @internal The entries after this index are held back from a peer, so keep them. */
+  get heldAfter(): number {
+    return heldAfter(this.#state);
+  }
+
+  /** @internal Whether this node leads, and proposals follow each other within a heartbeat. */
+  get isStreaming(): boolean {
+    const { leadership } = this.#state;
+    return leadership !== undefined && isStreaming(this.#state, leadership);
   }
 
   /** Reports that the state machine has applied all entries up to and including `index`. */

@@ -23,6 +23,7 @@ import {
   sendSnapshotPart,
   startSnapshotTransfer,
 } from './snapshot.ts';
+import { chooseSpares, endSparing, isSpare } from './spare-peers.ts';
 import { type LeaderState, type RaftState, recordPeerContact } from './state.ts';
 
 /** Whether `sendAppends` has anything to send to any peer. */
@@ -92,6 +93,7 @@ export function sendHeartbeat(state: RaftState, peer: Progress): void {
   // differ from the leader's beyond that point.
   const leaderCommit = Math.min(peer.matchIndex, state.commitIndex);
   peer.commitSent = Math.max(peer.commitSent, leaderCommit);
+  peer.skippedReadId = 0;
   send(state, peer.id, {
     kind: 'heartbeat',
     leaderCommit,
@@ -129,6 +131,7 @@ export function handleReachable(peer: Progress): void {
 export function handleUnreachable(leadership: LeaderState, id: NodeId): void {
   const peer = leadership.progress.get(id);
   if (peer === undefined) return;
+  if (!isSpare(peer)) endSparing(leadership);
   // An unsent snapshot part is treated like a lost one, and is resent when it becomes overdue.
   if (peer.state === 'snapshot') return;
   if (peer.state === 'replicate') becomeProbe(peer);
@@ -151,6 +154,7 @@ export function advanceCommit(state: RaftState, leadership: LeaderState): void {
   // §5.4.2: only entries from the current term are committed by counting replicas.
   if (index > state.commitIndex && termAt(log, index) === state.currentTerm) {
     state.commitIndex = index;
+    chooseSpares(state, leadership, 'matchIndex', index);
   }
   let stored = log.stableIndex;
   for (const { matchIndex } of progress.values()) stored = Math.min(stored, matchIndex);

@@ -52,6 +52,8 @@ export interface RaftState {
   incoming: IncomingSnapshot | undefined;
 
   readonly timers: Timers;
+  /** Whether the last tick found a calm cluster, in which peers may be spare (`spare-peers.ts`). */
+  maySpare: boolean;
   /** Candidate or pre-candidate: the votes of this campaign. A node's first response is final. */
   readonly votes: Map<NodeId, boolean>;
   /** The most recent vote requests that this node rejected. They are kept for diagnostics only. */
@@ -99,6 +101,24 @@ interface ReadQueue {
   index: number;
 }
 
+/** The part of the state that the core's caller may read directly. */
+export interface RaftView
+  extends Readonly<
+    Pick<
+      RaftState,
+      | 'role'
+      | 'currentTerm'
+      | 'leaderId'
+      | 'votedFor'
+      | 'membership'
+      | 'commitIndex'
+      | 'replicatedByAll'
+    >
+  > {
+  readonly log: Readonly<Pick<Log, 'lastIndex' | 'lastTerm'>>;
+  readonly timers: Readonly<Pick<Timers, 'leaseNow'>>;
+}
+
 interface WaitingRead {
   readonly readId: number;
   /** The follower that requested the read, or undefined for a read by a local client. */
@@ -142,6 +162,8 @@ interface Timers {
   leaderContactAt: number | undefined;
   /** Follower: whether the leader's latest heartbeat announced quiescence. */
   isLeaderQuiescent: boolean;
+  /** Follower: whether the leader sends it entries sooner than to others (`spare-peers.ts`). */
+  isQuick: boolean;
 }
 
 /** The volatile state of a leader, which is reinitialized after each election. */
@@ -182,6 +204,13 @@ export interface LeaderState {
   heartbeatCommitIndex: number;
   /** The commit index one heartbeat earlier. A peer that has reached it counts as caught up. */
   catchUpIndex: number;
+  /** Whether any peer is spare. This and the following fields belong to `spare-peers.ts`. */
+  hasSpares: boolean;
+  /** When the last proposal was appended, and when streaming ends, on the lease clock. */
+  proposedAt: number;
+  streamsUntil: number;
+  /** The end of the log at the last tick. */
+  tickedIndex: number;
 }
 
 /** The output collected for the next `Ready`, other than entries and hard state. */
@@ -259,7 +288,9 @@ export function createState(options: ResolvedRaftOptions): RaftState {
       // lease relies on that, so the node behaves as if it had just heard from a leader.
       leaderContactAt: options.mayHavePromised ? 0 : undefined,
       isLeaderQuiescent: false,
+      isQuick: false,
     },
+    maySpare: false,
     votes: new Map(),
     refusals: [],
     leadership: undefined,

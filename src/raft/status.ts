@@ -9,6 +9,7 @@ import type { NodeId } from './message.ts';
 import { inflight } from './progress.ts';
 import { dueTicks } from './quiescence.ts';
 import type { ElectionStatus, ProgressStatus, RaftStatus } from './ready.ts';
+import { electionTimeout } from './spare-peers.ts';
 import type { LeaderState, RaftState } from './state.ts';
 
 export function statusOf(state: RaftState): RaftStatus {
@@ -38,7 +39,10 @@ export function statusOf(state: RaftState): RaftStatus {
 export function electionOf(state: RaftState): ElectionStatus {
   const { leadership, refusals, timers } = state;
   if (leadership || !mayCampaign(state) || !Number.isFinite(dueTicks(state))) return { refusals };
-  const firesAt = Math.max(timers.electionResetAt + timers.electionTicks, timers.electionNotBefore);
+  const firesAt = Math.max(
+    timers.electionResetAt + electionTimeout(state),
+    timers.electionNotBefore,
+  );
   const leftTicks = Math.max(0, firesAt - timers.now);
   return { timer: { timeoutTicks: firesAt - timers.electionResetAt, leftTicks }, refusals };
 }

@@ -72,7 +72,8 @@ export class Applier {
    * that loads one piece per step.
    */
   #loading: Work | undefined;
-  #lastApplied: number;
+  /** The index of the last applied entry. */
+  lastApplied: number;
   /** The last log entry that `#readAhead` has scanned. */
   #readTo = { index: 0, term: 0 };
   /** The payload size of the entry that is being applied. */
@@ -104,19 +105,17 @@ export class Applier {
     this.#pace = parts.pace;
     this.#digestCheck = new DigestCheck(parts, parts.pace);
     const { log, usage, disk } = parts.storage;
-    this.#lastApplied = log.snapshotIndex;
+    this.lastApplied = log.snapshotIndex;
     const entries = log.lastIndex - log.snapshotIndex;
     const isLong = entries >= longReplay.entries || usage.logBytes >= longReplay.bytes;
     if (parts.limits.boundsReplay && disk && isLong) this.#replayTerm = log.hardState.currentTerm;
   }
 
-  get lastApplied(): number {
-    return this.#lastApplied;
-  }
-
   /** Whether the applier has throttled work, and so needs the node to keep ticking. */
   get isPaced(): boolean {
-    return this.#digestCheck.isRunning || this.#isCatchingUp || this.#isYieldingToLeader;
+    if (this.#digestCheck.isRunning) return true;
+    if (this.#pacedUntil > 0 && this.#isCatchingUp) return true;
+    return this.#replayTerm !== undefined && this.#isYieldingToLeader;
   }
 
   /**
@@ -125,7 +124,6 @@ export class Applier {
    * the leader.
    */
   get #isYieldingToLeader(): boolean {
-    if (this.#replayTerm === undefined) return false;
     const { ticks, role, currentTerm } = this.#parts.raft;
     if (ticks >= headStartTicks || role === 'leader') this.#replayTerm = undefined;
     return currentTerm > (this.#replayTerm ?? currentTerm);
@@ -155,7 +153,7 @@ export class Applier {
       return true;
     }
     const { raft, machine, limits, bounds } = this.#parts;
-    const before = this.#lastApplied;
+    const before = this.lastApplied;
     const incoming = this.#incoming;
     // The rest of the snapshot will not arrive if the leader has changed, or if normal replication
     // has already delivered its entries.
@@ -165,7 +163,8 @@ export class Applier {
     ) {
       this.#abandonIncoming();
     }
-    const last = this.#isYieldingToLeader ? before : raft.commitIndex;
+    const isYielding = this.#replayTerm !== undefined && this.#isYieldingToLeader;
+    const last = isYielding ? before : raft.commitIndex;
     const isPaced = this.#pacedUntil > 0 && this.#isCatchingUp;
     const bytesMax = isPaced ? this.#pace.turnBytes / costOf.coldApply : limits.applyBytesMax;
     machine.budget.left = bounds.applyStepsMax;
@@ -174,21 +173,22 @@ export class Applier {
     if (machine.isBusy) this.#finishEntry(machine.resume());
     else if (!this.#checkpoint.isBehind && !this.#digestCheck.isBehind)
       this.#applyEntries(last, bytesMax);
-    if (this.#lastApplied > before) raft.applied(this.#lastApplied);
+    if (this.lastApplied > before) raft.applied(this.lastApplied);
     if (machine.isBusy) return true;
     const isChecking = this.#digestCheck.step();
     const hasCleanup = machine.tidy();
     const hasEntries =
-      this.#lastApplied < last && bytesMax > 0 && !this.#checkpoint.isWaitingForReader;
+      this.lastApplied < last && bytesMax > 0 && !this.#checkpoint.isWaitingForReader;
     return isChecking || hasCleanup || hasEntries;
   }
 
   #applyEntries(last: number, bytesMax: number): void {
     const { raft, storage, machine, limits, receipts } = this.#parts;
-    if (limits.isIncomplete && this.#lastApplied < last) this.#readAhead();
+    if (limits.isIncomplete && this.lastApplied < last) this.#readAhead();
     let bytesLeft = bytesMax;
-    while (this.#lastApplied < last && bytesLeft > 0) {
-      const index = this.#lastApplied + 1;
+    const configuredThrough = raft.membership.index;
+    while (this.lastApplied < last && bytesLeft > 0) {
+      const index = this.lastApplied + 1;
       const term = storage.log.termAt(index) ?? 0;
       const { waiting, lost } = this.#proposals.takeCommitted(index, term);
       if (lost) this.#responses.rejectAll(lost, 'not-leader');
@@ -196,7 +196,7 @@ export class Applier {
       this.#entryBytes = payload.end - payload.start;
       this.#isAwaited = waiting !== undefined;
       receipts?.beginEntry({ index, term }, machine.settings, raft.currentTerm);
-      if (this.#applyConfiguration(index)) continue;
+      if (index <= configuredThrough && this.#applyConfiguration(index)) continue;
       const send = waiting && this.#responses.batchResponder(waiting, limits.entryBytesMax);
       const onResponse =
         send &&
@@ -226,7 +226,7 @@ export class Applier {
       raft,
     } = this.#parts;
     const known = log.termAt(this.#readTo.index) === this.#readTo.term ? this.#readTo.index : 0;
-    for (let index = Math.max(known, this.#lastApplied) + 1; index <= log.lastIndex; index += 1) {
+    for (let index = Math.max(known, this.lastApplied) + 1; index <= log.lastIndex; index += 1) {
       if (raft.configurationAt(index)?.index !== index)
         machine.deferrals.readAhead(log.payload(index));
     }
@@ -239,7 +239,7 @@ export class Applier {
    */
   #applyConfiguration(index: number): boolean {
     const { raft, machine } = this.#parts;
-    const membership = index <= raft.membership.index ? raft.configurationAt(index) : undefined;
+    const membership = raft.configurationAt(index);
     if (membership?.index !== index) return false;
     machine.membership = membership;
     this.#finishEntry(0);
@@ -251,10 +251,10 @@ export class Applier {
    */
   #finishEntry(commands: number): void {
     if (this.#parts.machine.isBusy) return;
-    this.#storeReceipts();
+    if (this.#parts.receipts !== undefined) this.#storeReceipts(this.#parts.receipts);
     this.commandsApplied += commands;
     if (this.#isAwaited) this.writesServed += commands - this.#parts.machine.lastCommitPartCount;
-    this.#lastApplied += 1;
+    this.lastApplied += 1;
     const copiedBytes = this.#parts.machine.takeCopiedBytes();
     if (this.#pacedUntil === 0) this.#pace.earn(this.#entryBytes + copiedBytes);
     else this.#pace.spend(this.#entryBytes, costOf.coldApply);
@@ -262,14 +262,12 @@ export class Applier {
       this.#entryBytes + Math.floor(copiedBytes / copiesPerLogByte),
       commands,
     );
-    this.#digestCheck.handleApplied(this.#lastApplied);
+    this.#digestCheck.handleApplied(this.lastApplied);
   }
 
-  #storeReceipts(): void {
-    const { raft, receipts } = this.#parts;
-    if (receipts === undefined) return;
-    const isResponding = this.#isAwaited || raft.role === 'leader';
-    receipts.endEntry(this.#lastApplied + 1, { isResponding });
+  #storeReceipts(receipts: NonNullable<ApplierParts['receipts']>): void {
+    const isResponding = this.#isAwaited || this.#parts.raft.role === 'leader';
+    receipts.endEntry(this.lastApplied + 1, { isResponding });
     for (const send of this.#heldResponses.splice(0)) send();
   }
 
@@ -312,7 +310,7 @@ export class Applier {
     const stepBytes = loadedPerStep * bounds.applyStepsMax;
     if (incoming.reader !== undefined) incoming.reader.finish();
     else this.#loading = replaceState(storage, machine, stepBytes);
-    this.#lastApplied = index;
+    this.lastApplied = index;
     this.#pacedUntil = raft.ticks + (raft.ticks - incoming.sinceTick);
     raft.installed(index, term, machine.membership);
   }

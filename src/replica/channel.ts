@@ -34,8 +34,6 @@ export interface Channel {
   ): boolean;
   /** Sends the frame. `bodyBytes` is the actual length of its body. */
   end(bodyBytes: number): void;
-  /** Set this before `begin` to send the frame without waking the receiver's thread. */
-  isQuiet?: boolean;
 }
 
 /**
@@ -46,10 +44,4 @@ export interface Exchange {
   /** Stops reading bulk frames from `source` until `unhold`, which applies backpressure to it. */
   hold(source: ActorId): void;
   unhold(source: ActorId): void;
-  /**
-   * Wakes an actor that was sent a quiet frame. If this method is absent, no frame is sent quietly.
-   */
-  wake?(to: ActorId): void;
-  /** Whether a network fault has been injected. If so, no frame is sent quietly. */
-  hasFaults?(): boolean;
 }

@@ -38,7 +38,6 @@ import { LogSpace } from './snapshots/log-space.ts';
 import { Pace } from './snapshots/pace.ts';
 import { StorageMaintenance } from './storage-maintenance.ts';
 import { UsageMonitor } from './usage-monitor.ts';
-import { Wakes } from './wakes.ts';
 import { Watches } from './watches/watches.ts';
 import { WriteHold } from './write-hold.ts';
 
@@ -52,7 +51,6 @@ export interface ReplicaComponents {
   readonly clock: NodeClock;
   readonly reads: Reads;
   readonly watches: Watches;
-  readonly wakes: Wakes;
   readonly space: LogSpace;
   readonly pace: Pace;
   readonly checkpoint: Checkpoint;
@@ -65,7 +63,8 @@ export interface ReplicaComponents {
   readonly peers: PeerOwners | undefined;
   readonly leases: LeaseExpiry;
   readonly proposer: Proposer;
-  readonly writeHold: WriteHold;
+  /** Present only if the storage's syncs can block the thread. */
+  readonly writeHold: WriteHold | undefined;
   readonly idleEntries: IdleEntries;
   readonly gate: ReadGate;
   readonly lockNotifier: LockNotifier;
@@ -95,7 +94,6 @@ export function createComponents(
   const clock = new NodeClock(options.clock, raft);
   const reads = new Reads(options, responses, clock);
   const watches = new Watches(options, responses);
-  const wakes = new Wakes(options);
 
   // Snapshots, membership and free space.
   const space = new LogSpace(options);
@@ -136,7 +134,6 @@ export function createComponents(
     clock,
     reads,
     watches,
-    wakes,
     space,
     pace,
     checkpoint,
@@ -148,10 +145,10 @@ export function createComponents(
     peers,
     leases,
     proposer,
-    writeHold: new WriteHold(parts),
+    writeHold: options.storage.blockedMs === undefined ? undefined : new WriteHold(parts),
     idleEntries: new IdleEntries({ raft, applier, checkpoint, proposer }),
     gate,
     lockNotifier,
-    sender: new PeerSender(options, wakes, pace),
+    sender: new PeerSender(options, pace),
   };
 }

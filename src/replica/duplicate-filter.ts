@@ -69,7 +69,7 @@ class IdWindow {
       this.#freeNextSlots(ahead);
       this.#newest = id;
     }
-    const slot = this.#slotOf(id);
+    const slot = modulo(id, this.#size);
     if (this.#arrived.has(slot)) return false;
     this.#arrived.add(slot);
     return true;
@@ -82,12 +82,8 @@ class IdWindow {
       return;
     }
     for (let step = 1; step <= count; step += 1) {
-      this.#arrived.delete(this.#slotOf(this.#newest + step));
+      this.#arrived.delete(modulo(this.#newest + step, this.#size));
     }
-  }
-
-  #slotOf(id: number): number {
-    return modulo(id, this.#size);
   }
 }
 

@@ -19,7 +19,6 @@ import type { Frame } from '../actor/mailbox/mailbox.ts';
 import type { MemberTable } from '../base/memory/member-table.ts';
 import { clientFrame, gatewayFrame } from '../protocol/frames.ts';
 import type { NodeId, Raft } from '../raft/index.ts';
-import { isResponse } from '../raft/message.ts';
 import type { ReplicaComponents } from './components.ts';
 import type { DuplicateFilter } from './duplicate-filter.ts';
 import type { Forwards } from './forwards.ts';
@@ -32,7 +31,6 @@ import type { Reads } from './reads.ts';
 import type { ReplicaOptions } from './replica-options.ts';
 import { type Origin, originOf, type Responses } from './responses.ts';
 import type { LogSpace } from './snapshots/log-space.ts';
-import type { Wakes } from './wakes.ts';
 import type { Watches } from './watches/watches.ts';
 import { decodeMessage } from './wire.ts';
 
@@ -47,7 +45,6 @@ export class FrameRouter {
   readonly #forwards: Forwards;
   readonly #reads: Reads;
   readonly #watches: Watches;
-  readonly #wakes: Wakes;
   readonly #space: LogSpace;
   readonly #peers: PeerOwners | undefined;
   readonly #leases: LeaseExpiry;
@@ -64,7 +61,6 @@ export class FrameRouter {
     this.#forwards = components.forwards;
     this.#reads = components.reads;
     this.#watches = components.watches;
-    this.#wakes = components.wakes;
     this.#space = components.space;
     this.#peers = components.peers;
     this.#leases = components.leases;
@@ -79,12 +75,11 @@ export class FrameRouter {
   }
 
   #receiveFromNode(frame: Frame, from: NodeId): void {
-    const origin = originOf(frame);
     switch (frame.kind) {
       case clientFrame.redirectWrite:
         if (!this.#duplicateFilter.isFirst(frame)) return;
-        if (this.#leader.isSelf) this.#proposer.addClientBatch(frame, origin);
-        else this.#responses.reject(origin, 'not-leader');
+        if (this.#leader.isSelf) this.#proposer.addClientBatch(frame, originOf(frame));
+        else this.#responses.reject(originOf(frame), 'not-leader');
         return;
       case clientFrame.writeResponse:
       case clientFrame.partOfResponse:
@@ -105,7 +100,6 @@ export class FrameRouter {
     // Drop entries that the log has no space for. The leader will probe this follower again later.
     const isAppend = message.kind === 'append-entries';
     if (isAppend && !this.#space.hasSpaceFor(frame.end - frame.start, 'store')) return;
-    if (this.#leader.isSelf && isResponse(message)) this.#wakes.recordResponse(frame.source);
     this.#raft.step(message);
   }
 

@@ -10,7 +10,6 @@
 import type { Entry, NodeId, OutboundMessage } from '../raft/index.ts';
 import type { ReplicaOptions } from './replica-options.ts';
 import { costOf, type Pace } from './snapshots/pace.ts';
-import type { Wakes } from './wakes.ts';
 import { encodeMessage, type MessageSource, type Outbound } from './wire.ts';
 
 export class PeerSender {
@@ -26,16 +25,14 @@ export class PeerSender {
    */
   readonly waitingParts: Map<NodeId, Outbound<'install-snapshot'>> = new Map();
   readonly #options: ReplicaOptions;
-  readonly #wakes: Wakes;
   readonly #pace: Pace;
   readonly #source: MessageSource;
   /** The size of the snapshot part that was read last. */
   #partBytes = 0;
 
-  constructor(options: ReplicaOptions, wakes: Wakes, pace: Pace) {
+  constructor(options: ReplicaOptions, pace: Pace) {
     const { storage, limits, bounds } = options;
     this.#options = options;
-    this.#wakes = wakes;
     this.#pace = pace;
     this.#source = {
       payload: (index) => storage.log.payload(index),
@@ -91,11 +88,7 @@ export class PeerSender {
     const { members, exchange } = this.#options;
     const actor = members.withId(message.to)?.actor;
     const channel = actor === undefined ? undefined : exchange.channel(actor);
-    if (channel && actor !== undefined) channel.isQuiet = this.#wakes.deferWake(message, actor);
-    const isSent = channel !== undefined && encodeMessage(channel, message, this.#source, unstored);
-    // Responses to forwarded writes use the same channel, and they must wake the follower.
-    if (channel) channel.isQuiet = false;
-    return isSent;
+    return channel !== undefined && encodeMessage(channel, message, this.#source, unstored);
   }
 
   #reportLoss(message: OutboundMessage): void {

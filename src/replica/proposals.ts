@@ -117,10 +117,11 @@ export class Proposals {
   }
 
   /**
-   * Makes the buffer reusable. All taken payloads must be stored, and no batch may have been added
-   * since the last one was taken.
+   * Makes the buffer reusable, unless a batch has been added since the last payload was taken. All
+   * taken payloads must be stored.
    */
-  release(): void {
+  releaseIfEmpty(): void {
+    if (this.#used > this.#start) return;
     this.#start = 0;
     this.#used = 0;
     this.#copyingEnd = 0;

@@ -192,7 +192,7 @@ export class Proposer {
     const { proposals, processReady } = this.#parts;
     const rejection = this.propose();
     processReady();
-    proposals.release();
+    proposals.releaseIfEmpty();
     return rejection;
   }
 

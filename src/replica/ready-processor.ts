@@ -33,7 +33,6 @@ import type { Reads } from './reads.ts';
 import type { ReplicaOptions } from './replica-options.ts';
 import type { Responses } from './responses.ts';
 import type { StorageMaintenance } from './storage-maintenance.ts';
-import type { Wakes } from './wakes.ts';
 
 export class ReadyProcessor {
   /** How often this node has become a candidate or pre-candidate since it last started. */
@@ -49,7 +48,6 @@ export class ReadyProcessor {
   readonly #hints: LeaderHints;
   readonly #forwards: Forwards;
   readonly #reads: Reads;
-  readonly #wakes: Wakes;
   readonly #changes: LeaderChanges;
   readonly #storageMaintenance: StorageMaintenance;
   readonly #applier: Applier;
@@ -75,7 +73,6 @@ export class ReadyProcessor {
     this.#hints = components.hints;
     this.#forwards = components.forwards;
     this.#reads = components.reads;
-    this.#wakes = components.wakes;
     this.#changes = components.changes;
     this.#storageMaintenance = components.storageMaintenance;
     this.#applier = components.applier;
@@ -109,10 +106,7 @@ export class ReadyProcessor {
   #process(leaderSyncs: 'now' | 'later'): void {
     while (this.#raft.hasOutput()) {
       const ready = this.#raft.ready();
-      if (ready.membership) {
-        this.#changes.publish();
-        this.#wakes.resetFastest();
-      }
+      if (ready.membership) this.#changes.publish();
       this.#sendAndStore(ready);
       for (const part of ready.snapshotParts) this.#applier.install(part);
       if (ready.hardState || ready.entries.length > 0 || ready.messagesAfterDurable.length > 0) {

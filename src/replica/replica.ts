@@ -30,6 +30,7 @@ import type { ActorId } from '../actor/space.ts';
 import { RaftError } from '../base/errors.ts';
 import { clientFrame } from '../protocol/frames.ts';
 import type { Raft, TickOptions } from '../raft/index.ts';
+import type { RaftView } from '../raft/state.ts';
 import type { Work } from '../state-machine/work.ts';
 import type { Storage } from '../storage/storage.ts';
 import type { Applier } from './applier.ts';
@@ -60,7 +61,6 @@ import type { LogSpace } from './snapshots/log-space.ts';
 import { costOf, type Pace } from './snapshots/pace.ts';
 import type { StorageMaintenance } from './storage-maintenance.ts';
 import type { UsageMonitor } from './usage-monitor.ts';
-import type { Wakes } from './wakes.ts';
 import type { Watches } from './watches/watches.ts';
 import { messageCode } from './wire.ts';
 import type { WriteHold } from './write-hold.ts';
@@ -87,9 +87,10 @@ export class Replica {
   readonly changes: LeaderChanges;
   readonly usage: UsageMonitor;
   readonly pace: Pace;
-  readonly writeHold: WriteHold;
+  readonly writeHold: WriteHold | undefined;
   readonly #options: ReplicaOptions;
   readonly #raft: Raft;
+  readonly #view: RaftView;
   readonly #storage: Storage;
   readonly #router: FrameRouter;
   readonly #ready: ReadyProcessor;
@@ -100,7 +101,6 @@ export class Replica {
   readonly #hints: LeaderHints;
   readonly #forwards: Forwards;
   readonly #reads: Reads;
-  readonly #wakes: Wakes;
   readonly #space: LogSpace;
   readonly #checkpoint: Checkpoint;
   readonly #idleEntries: IdleEntries;
@@ -125,6 +125,8 @@ export class Replica {
    */
   #needsMaintenance = true;
   #hasReceivedFrames = false;
+  /** The end of the log in the previous `flush`. */
+  #flushedIndex = 0;
   /** The index up to which all members have stored the log. Set by `shrinkAtClose`. */
   #storedByAll: number | undefined;
 
@@ -132,6 +134,7 @@ export class Replica {
     const components = createComponents(options, () => this.#ready.process());
     this.#options = options;
     this.#raft = options.raft;
+    this.#view = options.raft.view;
     this.#storage = options.storage;
     this.#router = new FrameRouter(options, components);
     this.#ready = new ReadyProcessor(options, components, () => {
@@ -150,7 +153,6 @@ export class Replica {
     this.#hints = components.hints;
     this.#forwards = components.forwards;
     this.#reads = components.reads;
-    this.#wakes = components.wakes;
     this.#space = components.space;
     this.#checkpoint = components.checkpoint;
     this.#idleEntries = components.idleEntries;
@@ -215,7 +217,6 @@ export class Replica {
   tick(elapsedTicks = 1, options: TickOptions = {}): void {
     this.#raft.elapse(elapsedTicks - this.#lateTicks);
     this.#lateTicks = 0;
-    this.#wakes.beginTick();
     this.#pendingTick = options;
     this.#needsMaintenance = true;
   }
@@ -225,20 +226,21 @@ export class Replica {
    * `Infinity` if it can sleep indefinitely.
    */
   get dueTicks(): number {
+    // A streaming leader leaves its storage to the next tick that it has anyway.
+    if (this.#storageMaintenance.isDue && !this.#raft.isStreaming) return 1;
     const waiting = this.#forwards.size + this.#reads.pending + this.#responses.size;
-    const isPaced = this.#waitsForBudget;
-    if (this.#storageMaintenance.isDue || waiting > 0 || this.#wakes.hasPendingWakes || isPaced)
-      return 1;
-    const { ticks, dueTicks: raftDueTicks } = this.#raft;
+    if (waiting > 0 || this.#waitsForBudget) return 1;
+    const raftDueTicks = this.#raft.dueTicks;
     const dueTicks = Number.isFinite(raftDueTicks)
       ? raftDueTicks
       : Math.min(this.#checkpoint.dueTicks, this.#idleEntries.dueTicks);
-    return this.#leader.isSelf ? Math.min(dueTicks, this.#leases.dueTicks(ticks)) : dueTicks;
+    if (!this.#leader.isSelf) return dueTicks;
+    return Math.min(dueTicks, this.#leases.dueTicks(this.#raft.ticks));
   }
 
   /** Whether the Raft core's timers are stopped because the cluster is idle. */
   get isQuiescent(): boolean {
-    return this.#raft.dueTicks === Number.POSITIVE_INFINITY;
+    return this.#raft.isQuiescent;
   }
 
   /**
@@ -247,7 +249,7 @@ export class Replica {
    * case the caller should run another iteration immediately.
    */
   flush({ silences, holdsWrites = false }: FlushOptions = {}): boolean {
-    const { machine } = this.#options;
+    const view = this.#view;
     const needsMaintenance =
       this.#needsMaintenance || !this.#hasReceivedFrames || silences !== undefined;
     this.#needsMaintenance = false;
@@ -260,29 +262,26 @@ export class Replica {
     if (!holdsWrites && (this.#leader.isSelf || needsMaintenance)) this.#proposer.propose();
     if (needsMaintenance) this.#reads.requestReadIndex(this.#raft.ticks);
     this.#ready.processBeforeResponses();
-    if (this.#proposals.isEmpty) this.#proposals.release();
+    this.#proposals.releaseIfEmpty();
     this.#space.recordStored();
-    const hasEntries = this.#applier.apply();
-    const { isBusy } = machine;
-    const hasStateWork =
-      !isBusy && this.#serveFromState(needsMaintenance || this.#needsMaintenance);
-    const hasDeferralMarkers =
-      machine.deferrals.hasPending &&
-      this.#gate.hasCaughtUp &&
-      this.#proposer.proposeDeferralMarkers();
-    const hasChanges = this.watches.serve(isBusy);
-    const { commitIndex } = this.#raft;
+    const { commitIndex, log } = view;
+    const isMaintaining = needsMaintenance || this.#needsMaintenance;
+    // New entries that cannot be applied yet change no state, and another iteration follows them.
+    const hasOnlyAppended =
+      !isMaintaining &&
+      log.lastIndex > this.#flushedIndex &&
+      commitIndex === this.#applier.lastApplied;
+    this.#flushedIndex = log.lastIndex;
+    const hasStateWork = !hasOnlyAppended && this.#advanceState(isMaintaining);
+    const committedBeforeSync = view.commitIndex;
     if (needsMaintenance || this.#ready.hasPostponedSync) this.#ready.process();
-    const hasCommitted = this.#raft.commitIndex > commitIndex;
-    if (this.#responses.size > 0) this.#responses.flush();
-    this.#wakes.endTurn();
+    this.#responses.flush();
+    if (this.#leader.isSelf && this.#raft.releaseIfIdle()) this.#ready.process();
     if (needsStorageMaintenance) this.#storageMaintenance.run(this.#applier.lastApplied);
     this.#pendingTick = undefined;
-    const { stage } = this.#gate;
-    const isUnfinished =
-      hasEntries || hasCommitted || hasDeferralMarkers || hasStateWork || hasChanges;
-    const isWaiting = stage === 'elected' || stage === 'caught-up' || !this.#reads.isEmpty;
-    if (isUnfinished || isWaiting || silences !== undefined) this.#needsMaintenance = true;
+    const isUnfinished = hasStateWork || view.commitIndex > committedBeforeSync;
+    if (isUnfinished || silences !== undefined || (isMaintaining && this.#hasWaitingReads))
+      this.#needsMaintenance = true;
     return isUnfinished;
   }
 
@@ -324,23 +323,25 @@ export class Replica {
   }
 
   get gauges(): Gauges {
+    const { role, currentTerm, leaderId, votedFor, commitIndex, replicatedByAll, log } = this.#view;
+    const { usage } = this;
     return {
-      role: this.#raft.role,
-      currentTerm: this.#raft.currentTerm,
-      leaderId: this.#raft.leaderId,
-      votedFor: this.#raft.votedFor,
-      commitIndex: this.#raft.commitIndex,
+      role,
+      currentTerm,
+      leaderId,
+      votedFor,
+      commitIndex,
+      replicatedByAll,
       lastApplied: this.#applier.lastApplied,
-      lastLogIndex: this.#raft.lastLogIndex,
-      lastLogTerm: this.#raft.lastLogTerm,
+      lastLogIndex: log.lastIndex,
+      lastLogTerm: log.lastTerm,
       firstLogIndex: this.#storage.log.firstIndex,
-      replicatedByAll: this.#raft.replicatedByAll,
       logBytes: this.#storage.usage.logBytes,
-      storeBytes: this.usage.storeBytes,
-      storeFreeBytes: this.usage.storeFreeBytes,
-      onceRecords: this.usage.onceRecords,
-      onceBytes: this.usage.onceBytes,
-      usedRatio: this.usage.usedRatio,
+      storeBytes: usage.storeBytes,
+      storeFreeBytes: usage.storeFreeBytes,
+      onceRecords: usage.onceRecords,
+      onceBytes: usage.onceBytes,
+      usedRatio: usage.usedRatio,
       commandsApplied: this.#applier.commandsApplied,
       writesServed: this.#applier.writesServed,
       entriesProposed: this.#proposer.proposed,
@@ -406,7 +407,8 @@ export class Replica {
 
   /** Whether any background work is waiting for the budget that `Pace` grants. */
   get #waitsForBudget(): boolean {
-    const isSending = this.#sender.waitingParts.size > 0 || this.#raft.transfer !== undefined;
+    const isTransferring = this.#leader.isSelf && this.#raft.transfer !== undefined;
+    const isSending = isTransferring || this.#sender.waitingParts.size > 0;
     const isFreeing = this.#storage.disk?.hasLeftovers === true;
     return isSending || isFreeing || this.#checkpoint.isSaving || this.#applier.isPaced;
   }
@@ -417,6 +419,26 @@ export class Replica {
     if (!this.#gate.hasCaughtUp || this.#options.machine.isBusy) return;
     this.#proposer.claimReplay();
     this.#proposer.expireLeases();
+  }
+
+  /** Whether reads are pending, or a new leader is not ready for them yet. */
+  get #hasWaitingReads(): boolean {
+    const { stage } = this.#gate;
+    return stage === 'elected' || stage === 'caught-up' || !this.#reads.isEmpty;
+  }
+
+  /** Applies committed entries, and does all that depends on them. Returns true if work remains. */
+  #advanceState(needsMaintenance: boolean): boolean {
+    const { machine } = this.#options;
+    const hasEntries = this.#applier.apply();
+    const { isBusy } = machine;
+    const hasStateWork = !isBusy && this.#serveFromState(needsMaintenance);
+    const hasDeferralMarkers =
+      machine.deferrals.hasPending &&
+      this.#gate.hasCaughtUp &&
+      this.#proposer.proposeDeferralMarkers();
+    const hasChanges = this.watches.serve(isBusy);
+    return hasEntries || hasStateWork || hasDeferralMarkers || hasChanges;
   }
 
   /**

@@ -164,6 +164,7 @@ export class Responses {
    * empty.
    */
   flush(): void {
+    if (this.#waiting.size === 0) return;
     for (const [actor, queue] of this.#waiting) {
       let sent = 0;
       for (const waiting of queue) {

@@ -3,8 +3,8 @@
  * housekeeping (`Storage.maintain`), followed by a check of the free space.
  *
  * This is the last step of a loop iteration, so that no acknowledgement or response waits for it,
- * and so that it covers the writes of that iteration. If it ran earlier, a follower that is woken
- * only once per tick (`wakes.ts`) would need a second iteration, with a second sync.
+ * and so that it covers the writes of that iteration. If it ran earlier, a follower that gets its
+ * entries in bulk (`raft/spare-peers.ts`) would need a second iteration, with a second sync.
  */
 import type { ReplicaOptions } from './replica-options.ts';
 import type { UsageMonitor } from './usage-monitor.ts';
@@ -28,7 +28,7 @@ export class StorageMaintenance {
    */
   get isDueBeforeQuiescence(): boolean {
     const { raft } = this.#parts;
-    return raft.role === 'follower' && raft.dueTicks === Number.POSITIVE_INFINITY;
+    return raft.role === 'follower' && raft.isQuiescent;
   }
 
   run(lastApplied: number): void {

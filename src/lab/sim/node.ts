@@ -340,12 +340,13 @@ export class SimNode {
     this.#guard(() => this.#run(booted, time));
   }
 
-  #run({ replica }: BootedReplica, time: Timekeeper): void {
+  #run({ replica, raft }: BootedReplica, time: Timekeeper): void {
     const { hasMore, holdsWrites } = time.turn(() => {
       this.#inbox.drain((frame) => replica.receive(frame, time.readClock()));
       this.#world.gateway?.drained(this);
     });
     if (holdsWrites) this.#world.countCoverage('writes held');
+    if (raft.heldAfter < raft.lastLogIndex) this.#world.countCoverage('spare follower');
     this.#world.turned(this);
     if (hasMore) this.wake();
     else this.#sleep(time.dueMs());

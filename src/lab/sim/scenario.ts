@@ -76,6 +76,11 @@ export interface ScenarioOptions {
   readonly electionTicksMax: number;
   readonly preVote: boolean;
   readonly checkQuorum: boolean;
+  /**
+   * Whether a leader sends entries in bulk to the followers that no majority needs, as in a real
+   * cluster (`raft/spare-peers.ts`). Default false.
+   */
+  readonly sparesPeers?: boolean;
   readonly leaseDriftTicks: number;
   readonly entryBytesMax: number;
   readonly logBytesMax: number;
@@ -250,6 +255,7 @@ export function recordOf(
       electionTicksMax: options.electionTicksMax,
       preVote: options.preVote,
       checkQuorum: options.checkQuorum,
+      sparesPeers: options.sparesPeers,
       leaseDriftTicks: options.leaseDriftTicks,
       inflightEntriesMax: options.inflightEntriesMax,
       inflightBytesMax: options.inflightBytesMax ?? options.bulkBytes / 2,

@@ -96,6 +96,7 @@ const nodeOptions = {
   electionTicksMax: 30,
   preVote: true,
   checkQuorum: true,
+  sparesPeers: true,
   leaseDriftTicks: 2,
   // Large enough for a write on etcd. Other clients send at most 1 MiB (`#optionsOf`).
   entryBytesMax: 4 * mebibyte,

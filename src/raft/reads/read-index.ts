@@ -26,6 +26,7 @@ import { send } from '../outbox.ts';
 import { quorumValue } from '../quorum.ts';
 import type { ReadIndexResult } from '../ready.ts';
 import { sendHeartbeat } from '../replication.ts';
+import { chooseSpares, isSpare, releaseHeld } from '../spare-peers.ts';
 import { advanceCommitTo, type RaftState } from '../state.ts';
 
 /**
@@ -55,6 +56,8 @@ export function handleReadIndex(state: RaftState, { from, readId }: MessageOf<'r
     rejectRead(state, { from, readId });
   } else {
     reads.waiting.push({ readId, minRequestId: state.nextReadId, from });
+    // The follower can serve its reads only once it has the entries.
+    releaseHeld(state, leadership);
   }
 }
 
@@ -73,7 +76,8 @@ export function isReadRequestDue({ reads, leadership, leaderId, commitIndex }: R
 
 /**
  * Sends one request on behalf of all waiting reads, if one is due. A leader sends heartbeats to the
- * voters, and any other node sends a `read-index` message to the leader.
+ * voters, and any other node sends a `read-index` message to the leader. A spare voter gets its
+ * heartbeat only if the request is still pending at the next tick.
  */
 export function sendReadRequest(state: RaftState): void {
   if (!isReadRequestDue(state)) return;
@@ -84,7 +88,9 @@ export function sendReadRequest(state: RaftState): void {
   if (leadership !== undefined) {
     for (const voter of votersOf(configuration)) {
       const peer = leadership.progress.get(voter);
-      if (peer !== undefined) sendHeartbeat(state, peer);
+      if (peer === undefined) continue;
+      if (isSpare(peer)) peer.skippedReadId = reads.pendingReadId;
+      else sendHeartbeat(state, peer);
     }
     confirmReads(state);
   } else if (leaderId !== undefined) {
@@ -99,6 +105,9 @@ export function confirmReads(state: RaftState): void {
   const confirmedId = quorumValue(configuration, (voter) =>
     voter === id ? reads.pendingReadId : (leadership.progress.get(voter)?.ackedReadId ?? 0),
   );
+  // Without writes, reads show who is quick. A peer that lacks entries must not pass for quick.
+  if (confirmedId === reads.pendingReadId && state.replicatedByAll >= state.commitIndex)
+    chooseSpares(state, leadership, 'ackedReadId', confirmedId);
   completeReads(state, confirmedId, reads.index);
 }
 

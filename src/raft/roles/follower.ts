@@ -13,6 +13,7 @@ import { adoptConfiguration, learnReplicatedByAll, mayCampaign } from '../member
 import type { MessageOf } from '../message.ts';
 import { acknowledge, send, sendAfterDurable } from '../outbox.ts';
 import { expireOverdueReadRequest } from '../reads/read-index.ts';
+import { electionTimeout, learnIfQuick } from '../spare-peers.ts';
 import { advanceCommitTo, type RaftState, verifiedThrough } from '../state.ts';
 import { campaign } from './candidate.ts';
 import { forgetLeader, resetElectionTimer } from './transition.ts';
@@ -22,8 +23,8 @@ import { forgetLeader, resetElectionTimer } from './transition.ts';
  * otherwise retries an overdue ReadIndex request.
  */
 export function tickElection(state: RaftState): void {
-  const { now, electionResetAt, electionTicks, electionNotBefore } = state.timers;
-  if (now - electionResetAt < electionTicks || now < electionNotBefore) {
+  const { now, electionResetAt, electionNotBefore } = state.timers;
+  if (now - electionResetAt < electionTimeout(state) || now < electionNotBefore) {
     expireOverdueReadRequest(state);
   } else if (mayCampaign(state)) {
     campaign(state);
@@ -53,6 +54,7 @@ export function handleAppendEntries(state: RaftState, message: MessageOf<'append
   const last = prevLogIndex + entries.length;
   state.verifiedIndex = Math.max(verifiedThrough(state), last);
   learnReplicatedByAll(state, message.replicatedByAll);
+  learnIfQuick(state, Math.min(prevLogIndex, message.leaderCommit), message.replicatedByAll);
   advanceCommitTo(state, message.leaderCommit);
   // Do not acknowledge the whole log: entries beyond this message may differ from the leader's.
   const matchIndex = Math.max(last, state.commitIndex);
@@ -118,6 +120,7 @@ export function rejectAppend(
  */
 export function handleHeartbeat(state: RaftState, message: MessageOf<'heartbeat'>): void {
   learnReplicatedByAll(state, message.replicatedByAll);
+  learnIfQuick(state, message.leaderCommit, message.replicatedByAll);
   state.timers.isLeaderQuiescent = message.isResting === true;
   advanceCommitTo(state, message.leaderCommit);
   respondToHeartbeat(state, message);

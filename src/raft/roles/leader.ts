@@ -15,6 +15,13 @@ import { confirmReads } from '../reads/read-index.ts';
 import type { ProposeResult, TransferResult } from '../ready.ts';
 import { handleReachable, sendHeartbeat, sendTimeoutNowIfCaughtUp } from '../replication.ts';
 import { scheduleRetry } from '../retransmission.ts';
+import {
+  areQuickPeersLate,
+  endSparing,
+  isStreaming,
+  recordProposal,
+  releaseHeld,
+} from '../spare-peers.ts';
 import { type LeaderState, type RaftState, recordPeerContact } from '../state.ts';
 import { becomeFollower } from './transition.ts';
 
@@ -34,6 +41,7 @@ export function tickLeader(state: RaftState, leadership: LeaderState): void {
   if (timers.now - leadership.transferStartedAt >= options.electionTicksMin) {
     leadership.transferee = undefined;
   }
+  if (areQuickPeersLate(state, leadership)) endSparing(leadership);
   const announces = shouldAnnounceQuiescence(state, leadership);
   if (announces) leadership.quiescenceAnnouncedAt = timers.leaseNow;
   const isHeartbeatDue = announces || timers.now - timers.heartbeatSentAt >= options.heartbeatTicks;
@@ -41,11 +49,15 @@ export function tickLeader(state: RaftState, leadership: LeaderState): void {
     timers.heartbeatSentAt = timers.now;
     leadership.catchUpIndex = leadership.heartbeatCommitIndex;
     leadership.heartbeatCommitIndex = state.commitIndex;
+    releaseHeld(state, leadership);
   }
+  const announcesCommits = !isStreaming(state, leadership);
   for (const peer of leadership.progress.values()) {
     if (isHeartbeatDue) scheduleRetry(state, peer);
     const isCommitUnsent = peer.commitSent < Math.min(peer.matchIndex, state.commitIndex);
-    if (isHeartbeatDue || isCommitUnsent) sendHeartbeat(state, peer);
+    const isReadUnsent = peer.skippedReadId > 0 && peer.skippedReadId === state.reads.pendingReadId;
+    if (isHeartbeatDue || isReadUnsent || (announcesCommits && isCommitUnsent))
+      sendHeartbeat(state, peer);
   }
 }
 
@@ -72,6 +84,7 @@ export function propose(state: RaftState, payload: Uint8Array): ProposeResult {
   }
   const index = log.lastIndex + 1;
   append(log, { index, term: currentTerm, kind: 'command', byteLength }, payload);
+  recordProposal(state, leadership);
   return { accepted: true, index, term: currentTerm };
 }
 

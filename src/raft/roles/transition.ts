@@ -109,6 +109,10 @@ export function becomeLeader(state: RaftState): void {
     isLeaving: false,
     heartbeatCommitIndex: 0,
     catchUpIndex: 0,
+    hasSpares: false,
+    proposedAt: Number.NEGATIVE_INFINITY,
+    streamsUntil: 0,
+    tickedIndex: 0,
   };
   timers.heartbeatSentAt = timers.now;
   append(log, { index: termStartIndex, term: currentTerm, kind: 'noop', byteLength: 0 }, noPayload);
@@ -124,6 +128,7 @@ export function forgetLeader(state: RaftState): void {
 export function resetElectionTimer({ timers, options }: RaftState): void {
   timers.electionResetAt = timers.now;
   timers.electionNotBefore = 0;
+  timers.isQuick = false;
   timers.electionTicks = options.drawElectionTicks(
     options.electionTicksMin,
     options.electionTicksMax,

@@ -87,7 +87,7 @@ export class DigestCheck {
     this.#interval = this.#currentInterval();
     const isFirst =
       (this.#begunTerm === 0 || this.#interval === 0) && this.#beginsCurrentTerm(index);
-    if (!isFirst && !this.#hasCrossed(before)) return;
+    if (!isFirst && (this.#interval === before || !this.#hasCrossed(before))) return;
     if ((this.isRunning && !isFirst) || index === 1 || members.all.length === 1) return;
     this.#running?.work.return(undefined);
     // Custom state machines produce pieces of the standard snapshot piece size.
@@ -175,7 +175,6 @@ export class DigestCheck {
    * state, only every second, fourth, … interval starts with a check.
    */
   #hasCrossed(before: number): boolean {
-    if (this.#interval === before) return false;
     const doublings = Math.ceil(Math.log2(this.#options.machine.byteLength / smallStateBytes));
     const length = 2 ** Math.max(0, doublings);
     return Math.floor(this.#interval / length) > Math.floor(before / length);

@@ -32,14 +32,10 @@ export function bootNode(
 ): LoggedReplica {
   const { data, incarnation, mailbox, space } = context;
   const clients = Array.from(context.peers(), (peer) => [peer, space.incarnation(peer)] as const);
-  // `hasFaults` reads the supervisor's "waiting" flag in shared memory, which the supervisor keeps
-  // set for as long as an injected network fault is active.
   const exchange: Exchange = {
     channel: (to) => context.link(to),
     hold: (source) => mailbox.hold(source),
     unhold: (source) => mailbox.unhold(source),
-    wake: (to) => context.space.ring(to),
-    hasFaults: () => context.space.isWaiting(supervisorId),
   };
   const notifySupervisor = (notice: NodeNotice): void => {
     context.tell(actorRef<ClusterHandlers>(supervisorId), notice);

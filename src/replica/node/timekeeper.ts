@@ -14,6 +14,7 @@ import type { Member, MemberTable } from '../../base/memory/member-table.ts';
 import type { Clock } from '../../base/time/clock.ts';
 import type { RaftOptions } from '../../raft/index.ts';
 import type { FlushOptions, Replica } from '../replica.ts';
+import { TickCounter } from './tick-counter.ts';
 
 /**
  * A healthy cluster responds within this time. A call that takes longer wakes the quiescent nodes.
@@ -71,16 +72,16 @@ export class Timekeeper {
     const { replica, clock, space, self, members } = this.#options;
     const nowMs = clock.nowMs();
     const ticks = this.#ticks.take(nowMs);
-    replica.clock.restMs = this.#ticks.restMs(nowMs);
+    replica.clock.restMs = this.#ticks.restMs;
     const isAwaited = ticks > 0 && space.isAwaited(self.actor, members.actors);
     if (ticks > 0) replica.tick(ticks, { isAwaited });
     drain();
     const silences = space.silences.list(space);
     const { restMs } = replica.clock;
     const isWakingUp = isAwaited && replica.isQuiescent;
-    const holdsWrites = replica.writeHold.decide(nowMs);
+    const holdsWrites = replica.writeHold?.decide(nowMs) ?? false;
     const hasMore = replica.flush({ silences, holdsWrites });
-    replica.writeHold.endTurn();
+    replica.writeHold?.endTurn();
     // After a slow start or a stall, the wake-up may be so old that the leader is asleep again. A
     // follower that woke up alone would get no heartbeat and start an election, so it wakes the
     // others.
@@ -94,9 +95,9 @@ export class Timekeeper {
    */
   readClock(): number {
     const { replica, clock } = this.#options;
-    const nowMs = clock.nowMs();
-    replica.clock.restMs = this.#ticks.restMs(nowMs);
-    return this.#ticks.passed(nowMs);
+    const ticks = this.#ticks.read(clock.nowMs());
+    replica.clock.restMs = this.#ticks.restMs;
+    return ticks;
   }
 
   /**
@@ -118,39 +119,7 @@ export class Timekeeper {
     // A waiting client must also wake a quiescent node that has its own timer, such as for a TTL.
     const isAsleep = dueTicks > 1 && replica.isQuiescent;
     const isAwaited = isAsleep && !space.mayQuiesce(self.actor, members.actors);
-    return Math.min(this.#ticks.dueMs(isAwaited ? 1 : dueTicks), replica.writeHold.dueMs);
-  }
-}
-
-/** Converts clock readings to whole ticks. A fraction of a tick carries over to the next one. */
-export class TickCounter {
-  readonly #tickMs: number;
-  #tickedMs: number;
-
-  constructor(tickMs: number, nowMs: number) {
-    this.#tickMs = tickMs;
-    this.#tickedMs = nowMs;
-  }
-
-  /** Returns the time at which `ticks` more ticks will have elapsed. */
-  dueMs(ticks: number): number {
-    return this.#tickedMs + ticks * this.#tickMs;
-  }
-
-  /** Returns the number of whole ticks that have elapsed and were not yet consumed by `take`. */
-  passed(nowMs: number): number {
-    return Math.max(0, Math.floor((nowMs - this.#tickedMs) / this.#tickMs));
-  }
-
-  /** Returns the time since the last whole tick. */
-  restMs(nowMs: number): number {
-    return Math.max(0, nowMs - this.dueMs(this.passed(nowMs)));
-  }
-
-  /** Returns the elapsed whole ticks, as `passed` does, and consumes them. */
-  take(nowMs: number): number {
-    const elapsedTicks = this.passed(nowMs);
-    this.#tickedMs += elapsedTicks * this.#tickMs;
-    return elapsedTicks;
+    const tickMs = this.#ticks.dueMs(isAwaited ? 1 : dueTicks);
+    return Math.min(tickMs, replica.writeHold?.dueMs ?? tickMs);
   }
 }

@@ -94,13 +94,16 @@ export class LogSpace {
   /**
    * Trims the entries that are in a snapshot and that all followers have stored. A log that fills
    * more than a quarter of its capacity is trimmed further, so followers that are further behind
-   * will need a snapshot. With `isUrgent`, no entries are kept for lagging followers.
+   * will need a snapshot. With `isUrgent`, no entries are kept for lagging followers. Entries that the
+   * leader has chosen to hold back from a follower are always kept.
    */
   trim(isUrgent: boolean): void {
     const { raft, storage } = this.#parts;
     if (storage.log.snapshotIndex < storage.log.firstIndex) return;
     const index = isUrgent ? raft.commitIndex : this.#trailingIndex();
-    this.trimTo(Math.min(Math.max(raft.replicatedByAll, index), this.#neededIndex()));
+    this.trimTo(
+      Math.min(Math.max(raft.replicatedByAll, index), this.#neededIndex(), raft.heldAfter),
+    );
   }
 
   /** Trims the entries that a snapshot covers, but none after `indexMax`. */

@@ -14,6 +14,7 @@ import { SharingMachine } from './sharing/machine.ts';
 /** The default timers. Without pre-vote, each needless timeout raises the term. */
 const options = {
   ...base.options,
+  sparesPeers: true,
   heartbeatTicks: 5,
   electionTicksMin: 15,
   electionTicksMax: 30,
@@ -36,7 +37,7 @@ async function asleep(t: ExecutionContext, { seed = 1, size = 3, timers = {} } =
   };
   const [{ store, actor }] = world.clients;
   for (const node of world.nodes) node.start();
-  for (const ms of [2_003, 30]) {
+  for (const ms of [2_003, 60]) {
     void store.set('k', 'old');
     await pass(ms);
   }
@@ -64,7 +65,7 @@ for (const [size, turnsMax, messages] of [
       turns += 1;
     });
 
-    for (const pauseMs of [200, 200, 20, 20, 20, 20, 20, 20, 1_000]) {
+    for (const pauseMs of [200, 200, 60, 60, 60, 60, 60, 60, 1_000]) {
       const before = world.deliveries;
       turns = 0;
       void store.set('k', pauseMs);

@@ -27,6 +27,7 @@ soak(
       'refused: RAFT_STORAGE_FAILED',
       'refused: RAFT_STORAGE_LOST',
       'quiescence',
+      'spare follower',
       'settled as done',
       'settled as not done',
       'snapshot installed',

@@ -280,16 +280,16 @@ export const clients: readonly Mutant[] = [
     edits: [
       {
         file: 'replica/applier.ts',
-        find: 'while (this.#lastApplied < last && bytesLeft > 0) {',
+        find: 'while (this.lastApplied < last && bytesLeft > 0) {',
         replace:
           "const isLeader = this.#parts.raft.role === 'leader';\n" +
           '        const commitIndex = isLeader ? storage.log.lastIndex : last;\n' +
-          'while (this.#lastApplied < commitIndex && bytesLeft > 0) {',
+          'while (this.lastApplied < commitIndex && bytesLeft > 0) {',
       },
       {
         file: 'replica/applier.ts',
-        find: 'raft.applied(this.#lastApplied);',
-        replace: 'raft.applied(Math.min(this.#lastApplied, raft.commitIndex));',
+        find: 'raft.applied(this.lastApplied);',
+        replace: 'raft.applied(Math.min(this.lastApplied, raft.commitIndex));',
       },
     ],
   },

@@ -220,10 +220,10 @@ export const everyday: readonly Mutant[] = [
     edits: [
       {
         file: 'replica/replica.ts',
-        find: 'const hasStateWork =\n      !isBusy &&',
+        find: 'const hasStateWork = !isBusy &&',
         replace:
           'if (isBusy) this.#reads.serve(this.lastApplied, {}); ' +
-          'const hasStateWork =\n      !isBusy &&',
+          'const hasStateWork = !isBusy &&',
       },
     ],
   },

@@ -192,7 +192,7 @@ export const logs: readonly Mutant[] = [
     seen: 'a risk of holding writes back on a slow disk',
     scenario: steadyOnSlowDisks,
     edits: [
-      { file: 'replica/replica.ts', find: 'if (this.#proposals.isEmpty)', replace: 'if (true)' },
+      { file: 'replica/proposals.ts', find: 'if (this.#used > this.#start) return;', replace: '' },
     ],
   },
   {
@@ -218,7 +218,7 @@ export const logs: readonly Mutant[] = [
     edits: [
       {
         file: 'replica/ready-processor.ts',
-        find: 'this.#storage.sync(() => {\n      this.#sender.send(messagesAfterDurable);',
+        find: 'this.#storage.sync(() => {\n      if (messagesAfterDurable.length > 0) this.#sender.send(messagesAfterDurable);',
         replace: 'this.#sender.send(messagesAfterDurable);\n        this.#storage.sync(() => {',
       },
     ],

@@ -177,13 +177,13 @@ export const storage: readonly Mutant[] = [
     edits: [
       {
         file: 'replica/applier.ts',
-        find: 'while (this.#lastApplied < last && bytesLeft > 0) {',
-        replace: 'while (this.#lastApplied < storage.log.lastIndex && bytesLeft > 0) {',
+        find: 'while (this.lastApplied < last && bytesLeft > 0) {',
+        replace: 'while (this.lastApplied < storage.log.lastIndex && bytesLeft > 0) {',
       },
       {
         file: 'replica/applier.ts',
-        find: 'raft.applied(this.#lastApplied);',
-        replace: 'raft.applied(Math.min(this.#lastApplied, raft.commitIndex));',
+        find: 'raft.applied(this.lastApplied);',
+        replace: 'raft.applied(Math.min(this.lastApplied, raft.commitIndex));',
       },
     ],
   },

@@ -25,7 +25,7 @@ import {
 import { type Clock, type Timer, wallClockMs } from '../../../base/time/clock.ts';
 import type { Leadership } from '../../../raft/index.ts';
 import { bootReplica } from '../../../replica/boot.ts';
-import { TickCounter } from '../../../replica/node/timekeeper.ts';
+import { TickCounter } from '../../../replica/node/tick-counter.ts';
 import type { RecordFields } from '../../../replica/records/message-record.ts';
 import type { Replica } from '../../../replica/replica.ts';
 import type { Storage } from '../../../storage/index.ts';

@@ -55,6 +55,12 @@ const openLoop = { every: 55, remainders: [30, 50] };
  */
 const small = { every: 37, remainders: [0, 20, 25, 28, 32, 34] };
 
+/**
+ * Seeds with this remainder run plain Raft. In the others, as in a real cluster, a leader sends
+ * entries in bulk to the followers that no majority needs.
+ */
+const plainRaft = { every: 3, remainder: 1 };
+
 /** Selects the scenario generator for a seed. By default, the general-purpose one is used. */
 export interface SwarmKind {
   /** Use the generator of `balsa sim --changes`, which focuses on membership changes. */
@@ -68,7 +74,9 @@ export interface SwarmKind {
 /** Generates the scenario for a seed, which must be a safe integer. */
 export function drawScenario(seed: number, kind: SwarmKind = {}): Scenario {
   const prng = new Prng(seed);
-  const scenario = drawRestartOptions(prng.fork('restarts'), drawSteadyScenario(seed, kind));
+  const drawn = drawRestartOptions(prng.fork('restarts'), drawSteadyScenario(seed, kind));
+  const sparesPeers = seed % plainRaft.every !== plainRaft.remainder;
+  const scenario = { ...drawn, options: { ...drawn.options, sparesPeers } };
   const isSmall = !kind.coordinator && small.remainders.includes(seed % small.every);
   return isSmall ? withSmallBounds(prng.fork('bounds'), scenario) : scenario;
 }
