@@ -136,6 +136,11 @@ export interface Behavior {
 export interface InternalBehavior extends Behavior {
   /** Whether the outcome of an error from a control method is that of the call itself. */
   readonly relaysOutcomes?: boolean;
+  /**
+   * Whether the actor may have work in the event loop other than control calls, such as a timer or
+   * a disk operation. If not, its thread blocks until the actor's next deadline. Default: true.
+   */
+  needsEventLoop?(): boolean;
 }
 
 /**

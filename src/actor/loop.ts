@@ -10,20 +10,21 @@
  *
  * 1. Work: give each ready actor a turn, for at most as many rounds as there are actors. The limit
  *    keeps a flood of frames from starving the event loop, which serves timers and control calls.
- * 2. If the thread may block, poll briefly (`poller.ts`), wait up to 1 ms for the doorbell and work
- *    again, at most 16 times.
+ * 2. If the thread may block, poll briefly (`poller.ts`), block on the doorbell and work again, at
+ *    most 16 times. A block lasts up to 1 ms, or until the actor's next deadline if the actor has
+ *    nothing in the event loop.
  * 3. Sleep: announce sleep, check for work once more so that no wake-up is lost, and wait for the
  *    doorbell asynchronously. If there is work, yield to the event loop and run again.
  */
 import { afterInput, type Cancel, nextTick } from '../base/time/clock.ts';
-import type { Behavior } from './behavior.ts';
+import type { InternalBehavior } from './behavior.ts';
 import { DeadlineTimer, never } from './deadline-timer.ts';
 import type { Mailbox } from './mailbox/mailbox.ts';
 import { Poller } from './poller.ts';
 import { type ActorId, ringReason, type Space } from './space.ts';
 
 /** The loop's view of an actor. */
-export interface Runnable extends Pick<Behavior, 'turn' | 'dueMs'> {
+export interface Runnable extends Pick<InternalBehavior, 'turn' | 'dueMs' | 'needsEventLoop'> {
   readonly mailbox: Mailbox;
   /** Called if the actor's turn throws. The actor gets no further turns. */
   fail(error: unknown): void;
@@ -57,6 +58,8 @@ const localWakesMax = 16;
  */
 const blocksMax = 16;
 const blockMs = 1;
+/** An actor whose deadline is further away than this waits for it in the event loop. */
+const deadlineMsMax = 100;
 /** How many times the loop may run synchronously when a test's fake clock fires its timer. */
 const runsAtSkipMax = 1_000;
 
@@ -157,7 +160,7 @@ export class Loop {
     this.space.announceAwake(this.#bell);
     this.#blocksLeft = this.#canBlock ? blocksMax : 0;
     this.#work();
-    for (; this.#blocksLeft > 0 && this.#blockBriefly(); this.#blocksLeft -= 1) this.#work();
+    for (; this.#blocksLeft > 0 && this.#awaitWork(); this.#blocksLeft -= 1) this.#work();
     this.#leaveState('running');
     this.#sleep();
     this.#timer.set(this.#earliestDueMs());
@@ -215,21 +218,40 @@ export class Loop {
       }
       // Frames that were sent without a ring (`LinkWriter.isQuiet`) can wait for a later turn.
       if (reasons & ringReason.mail && !mailbox.isEmpty) registration.isReady = true;
+      // A pause comes with a ring, so an actor without either reason needs no check.
+      if (reasons === 0 && !registration.isReady) continue;
       if (!this.#isPaused(registration) && registration.isReady) isAnyReady = true;
     }
     return isAnyReady;
   }
 
   /**
-   * Briefly blocks the thread on the doorbell, which wakes up faster than an asynchronous wait.
+   * Blocks the thread on the doorbell, which wakes up faster than an asynchronous wait.
    * Returns true if there is work that can be done without returning to the event loop.
    */
-  #blockBriefly(): boolean {
+  #awaitWork(): boolean {
     if (this.#poller.poll()) return !this.#mustYield;
     this.space.announceSleep(this.#bell);
-    if (!this.#hasWork() && !this.space.blockForRing(this.#bell, blockMs)) return false;
+    if (!this.#hasWork() && !this.#block()) return false;
     this.space.announceAwake(this.#bell);
     return this.#hasWork() && !this.#mustYield;
+  }
+
+  /** Blocks until a ring or a deadline. Returns false if the event loop should wait instead. */
+  #block(): boolean {
+    const { space } = this;
+    // A thread that may block has one actor, whose id is that of the doorbell.
+    const only = this.#registrations.get(this.#bell);
+    const isSelfContained =
+      only?.runnable.needsEventLoop?.() === false && !space.hasControlCalls(this.#bell);
+    const dueMs = isSelfContained ? this.#dueMs(only) : never;
+    const leftMs = dueMs === never ? never : dueMs - space.clock.nowMs();
+    if (only === undefined || leftMs > deadlineMsMax)
+      return space.blockForRing(this.#bell, blockMs);
+    if (space.blockForRing(this.#bell, leftMs)) return true;
+    // A slowed clock has not reached the deadline yet.
+    only.isReady = space.clock.nowMs() >= dueMs;
+    return only.isReady;
   }
 
   /**

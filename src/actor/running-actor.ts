@@ -263,6 +263,7 @@ export class RunningActor implements ActorContext {
         return behavior.turn();
       },
       dueMs: () => behavior.dueMs?.() ?? Number.POSITIVE_INFINITY,
+      needsEventLoop: () => (behavior as InternalBehavior).needsEventLoop?.() ?? true,
       fail: (error) => this.#fail(error),
     });
   }

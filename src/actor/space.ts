@@ -50,7 +50,8 @@ export interface SpaceBuffers {
 
 const wordBytes = 4;
 // Each actor gets a whole cache line, to avoid false sharing between sleeping threads. Word 0 is
-// the doorbell, and word 1 holds the `ringReason` bits that other threads have set for the actor.
+// the doorbell, word 1 holds the `ringReason` bits that other threads have set for the actor, and
+// word 2 counts its pending control calls.
 const doorbellStride = 16;
 /**
  * The number of doorbells for threads that several actors share. They follow those of the actors.
@@ -269,6 +270,16 @@ export class Space {
    */
   remind(id: ActorId): void {
     this.ring(id, ringReason.reminder);
+  }
+
+  /** @internal Adds to the number of the actor's control calls that have not been settled yet. */
+  countControlCalls(id: ActorId, change: 1 | -1): void {
+    Atomics.add(this.#doorbells, id * doorbellStride + 2, change);
+  }
+
+  /** @internal Whether a control call is pending, which only the actor's event loop can serve. */
+  hasControlCalls(id: ActorId): boolean {
+    return Atomics.load(this.#doorbells, id * doorbellStride + 2) > 0;
   }
 
   /** Returns and clears the `ringReason` bits that other threads have set for an actor. */

@@ -153,9 +153,18 @@ export class Thread implements Refable {
 
   call(method: string, args: readonly unknown[], options?: ControlCallOptions): Promise<unknown> {
     if (this.state === 'stopping') return Promise.reject(stopped(this.#spec.id));
+    return this.#call(method, args, options);
+  }
+
+  /** Makes a control call, and keeps the thread attentive to its port until the call is settled. */
+  #call(method: string, args: readonly unknown[], options?: ControlCallOptions): Promise<unknown> {
+    const { id } = this.record;
+    const settle = (): void => this.#space.countControlCalls(id, -1);
+    this.#space.countControlCalls(id, 1);
     const response = this.#control.call(method, args, options);
+    response.then(settle, settle);
     // The thread may be blocked in `Atomics.wait`, where it notices its doorbell but not its port.
-    this.#space.remind(this.record.id);
+    this.#space.remind(id);
     return response;
   }
 
@@ -178,9 +187,7 @@ export class Thread implements Refable {
       this.#space.resume(this.record.id);
       if (wasReady) {
         const { shutdownTimeoutMs: timeoutMs } = this.#spec;
-        const closing = this.#control.call('close', [], { timeoutMs, isUpdate: true });
-        this.#space.remind(this.record.id);
-        await closing.catch((error: unknown) => {
+        await this.#call('close', [], { timeoutMs, isUpdate: true }).catch((error: unknown) => {
           if (!isRaftError(error, 'RAFT_NODE_DOWN')) this.#error ??= error;
         });
       }
@@ -193,7 +200,7 @@ export class Thread implements Refable {
   async #start(): Promise<void> {
     const { id, startTimeoutMs } = this.#spec;
     try {
-      await this.#control.call('ready', [], { timeoutMs: startTimeoutMs });
+      await this.#call('ready', [], { timeoutMs: startTimeoutMs });
       if (this.state === 'starting') this.state = 'ready';
     } catch (error) {
       // If the thread is already exiting, its own error is more informative than `RAFT_NODE_DOWN`.

@@ -97,15 +97,22 @@ export type NodeHandlers = {
   readonly call: (message: { readonly call: readonly [string, ...unknown[]] }) => unknown;
 };
 
-/** Executes a call that arrived as a mailbox message, and responds with its result or error. */
-export function handleCall(calls: ControlMethods, delivered: Delivered): void {
+/**
+ * Executes a call that arrived as a mailbox message, and responds with its result or error. If the
+ * response has to wait, returns a promise that resolves once it has been sent.
+ */
+export function handleCall(
+  calls: ControlMethods,
+  delivered: Delivered,
+): PromiseLike<void> | undefined {
   const { message, answer, relay } = delivered;
   try {
     const [name, ...args] = (message as Parameters<NodeHandlers['call']>[0]).call;
     const result = callMethod(calls, name, args);
-    if (isThenable(result)) result.then(answer, relay);
-    else answer(result);
+    if (isThenable(result)) return result.then(answer, relay);
+    answer(result);
   } catch (error) {
     relay(error);
   }
+  return undefined;
 }

@@ -42,6 +42,10 @@ export class NodeExports {
     this.#replica = replica;
   }
 
+  get isRunning(): boolean {
+    return this.#exports.size > 0;
+  }
+
   /** Cancels all exports because the node is stopping. */
   close(): void {
     for (const id of [...this.#exports.keys()]) this.end(id);

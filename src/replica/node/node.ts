@@ -17,6 +17,7 @@
 import { runActor } from '../../actor/actor.ts';
 import type { ActorContext, Behavior, InternalBehavior } from '../../actor/behavior.ts';
 import type { Frame } from '../../actor/mailbox/mailbox.ts';
+import type { Delivered } from '../../actor/messages/messenger.ts';
 import { nodeDown } from '../../actor/request-errors.ts';
 import { isRaftError } from '../../base/errors.ts';
 import { collector } from '../../base/memory/collection.ts';
@@ -108,6 +109,10 @@ class Node implements InternalBehavior {
    */
   readonly #pendingCallbacks: (() => void)[] = [];
   readonly #latency = new WriteLatency();
+  /** Whether the node has files or custom state machines, which may use the event loop. */
+  readonly #hasAsyncParts: boolean;
+  /** The calls from the mailbox that have not been responded to yet. */
+  #pendingCalls = 0;
   #isAbandoned = false;
   #meter: TurnMeter | undefined;
   /** Replaces the normal behavior after a permanent failure (`isPermanentFailure`). */
@@ -126,6 +131,7 @@ class Node implements InternalBehavior {
       context.wake();
     });
     this.#opened = opened;
+    this.#hasAsyncParts = opened.storage.disk !== undefined || machines.size > 0;
     try {
       const onSpaceFreed = (): void => void this.#publishGauges();
       this.#booted = bootNode(context, opened, members, machines, onSpaceFreed);
@@ -141,7 +147,7 @@ class Node implements InternalBehavior {
     const { replica, startedAtMs: sinceMs } = this.#booted;
     const { space } = context;
     this.#exports = new NodeExports(context, replica);
-    context.messenger.onReceive((delivered) => handleCall(this.control, delivered));
+    context.messenger.onReceive((delivered) => this.#handleCall(delivered));
     this.#time = new Timekeeper({
       raft: context.data.raft,
       replica,
@@ -181,6 +187,20 @@ class Node implements InternalBehavior {
       });
       return 0;
     }
+  }
+
+  needsEventLoop(): boolean {
+    const hasTimers = this.#meter !== undefined || this.#exports.isRunning;
+    return this.#hasAsyncParts || hasTimers || this.#pendingCalls > 0;
+  }
+
+  #handleCall(delivered: Delivered): void {
+    const responding = handleCall(this.control, delivered);
+    if (responding === undefined) return;
+    this.#pendingCalls += 1;
+    void responding.then(() => {
+      this.#pendingCalls -= 1;
+    });
   }
 
   #workMetered(meter: TurnMeter): boolean {
