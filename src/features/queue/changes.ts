@@ -105,6 +105,11 @@ export interface Batch {
   readonly bytes: number;
 }
 
+/** A batch that still lacks the writes that its `writer` has buffered. */
+export interface OpenBatch extends Batch {
+  readonly writer: JobWriter;
+}
+
 interface BatchOptions {
   /**
    * Further keys that must be unchanged. If they are given, a change with `isOwned` relies on them
@@ -190,8 +195,19 @@ export async function checkSuccessors(
 export function batchOf(
   jobStore: JobStore,
   changes: readonly Change[],
-  { fences, isConcurrent }: BatchOptions = {},
+  options?: BatchOptions,
 ): Batch {
+  const batch = openBatchOf(jobStore, changes, options);
+  batch.writer.flush();
+  return batch;
+}
+
+/** Like `batchOf`, but the caller must flush the batch's writer before it commits. */
+export function openBatchOf(
+  jobStore: JobStore,
+  changes: readonly Change[],
+  { fences, isConcurrent }: BatchOptions = {},
+): OpenBatch {
   const write = jobStore.store.atomic();
   const writer = new JobWriter(jobStore, write, isConcurrent);
   const capacity = new CommitCapacity(jobStore);
@@ -211,8 +227,7 @@ export function batchOf(
     }
     writeChange({ jobStore, write, writer }, change, size);
   }
-  writer.flush();
-  return { write, count, operationsLeft: capacity.operations, bytes };
+  return { write, writer, count, operationsLeft: capacity.operations, bytes };
 }
 
 /**

@@ -10,6 +10,10 @@
  * that a queue handle makes sequentially use one of a few shards. A commit that may run
  * concurrently with many others writes a _delta_ instead: a shard with a unique name. Deltas are
  * merged into the regular shards later.
+ *
+ * Workers that wait for capacity under `activeMax` watch the counters of the jobs that leave
+ * `waiting`. A commit that changes these counters without freeing capacity uses a _quiet_ shard,
+ * whose name starts with `+`, so that it wakes nobody.
  */
 import type { Store, StoreEntry } from '../../for-features.ts';
 import { newToken, random } from '../shared/ambient.ts';
@@ -35,6 +39,15 @@ interface Source {
 }
 
 const etcdShards = 8;
+
+/** The first character of a quiet shard's name. It sorts before the names of all other shards. */
+const quietShard = '+';
+
+/**
+ * The paths that a watch needs for `freesCapacity`. The range leaves out the quiet counters of
+ * completed jobs, which are by far the most frequent.
+ */
+export const departurePaths = { gte: 'meta/completed/waiting-0', lt: 'meta/entered/' } as const;
 
 /**
  * The key range of all counters. Their directions sort before `f`, and all other keys under `meta/`
@@ -99,6 +112,19 @@ export class Counters {
   }
 
   /**
+   * Like `keyOf`, for a commit that frees no capacity under `activeMax`. `delta` is the name of the
+   * commit's deltas, if it uses them.
+   */
+  quietKeyOf(counter: string, delta?: string): string {
+    return this.keyOf(counter, leavesWaiting(counter) ? quietShard + (delta ?? '') : delta);
+  }
+
+  /** Whether a write to this counter key may have freed capacity under `activeMax`. */
+  freesCapacity(key: string): boolean {
+    return leavesWaiting(this.#counterIn(key)) && key[key.lastIndexOf('-') + 1] !== quietShard;
+  }
+
+  /**
    * All counter keys that can change when a job leaves the `failed` state. This counter never uses
    * deltas.
    */
@@ -159,7 +185,7 @@ export class Counters {
   }
 
   /**
-   * Merges counter keys: adds their values to this handle's shard of `counterOf(key)`, and deletes
+   * Merges counter keys: adds their values to a regular shard of `counterOf(key)`, and deletes
    * them. Stops if one of them changed after it was read.
    */
   async sum(
@@ -172,7 +198,7 @@ export class Counters {
       const write = store.atomic();
       const sums = new Map<string, number>();
       for (const entry of entries.slice(start, start + size)) {
-        const key = this.keyOf(counterOf(entry.key));
+        const key = this.quietKeyOf(counterOf(entry.key));
         sums.set(key, (sums.get(key) ?? 0) + records.fromValue<number>(entry.value));
         write.check(entry).delete(entry.key);
       }
@@ -204,8 +230,12 @@ export class Counters {
     key.slice(this.#source.prefix.length + 'meta/'.length, key.lastIndexOf('-'));
 }
 
+function leavesWaiting(counter: string): boolean {
+  return counter.endsWith('/waiting') && counter !== counterNames.waiting.entered;
+}
+
 /**
- * Whether a counter key is a delta. A regular shard is a single digit, and a delta has a long name.
+ * Whether a counter key is a delta. A regular shard's name is one character, and a delta's is long.
  */
 export function isDelta(key: string): boolean {
   return key.at(-2) !== '-';

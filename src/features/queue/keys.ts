@@ -39,6 +39,7 @@
  *     meta/refund                   a worker returned unused starts to the rate limit
  *     meta/schedule/NAME            a cron schedule
  *     meta/stopping/GROUP           the handler of the group's cancelled job is still running
+ *     meta/taken                    a claim report, which spares the other workers a read
  *     meta/worker/WORKER            a live worker; expires with the worker's lease
  */
 
@@ -66,6 +67,7 @@ export const fencePath = 'meta/fence';
 export const joinedPath = 'meta/joined';
 export const parkedPath = 'meta/parked/';
 export const refundPath = 'meta/refund';
+export const reportPath = 'meta/taken';
 export const stoppingPath = 'meta/stopping/';
 
 /**

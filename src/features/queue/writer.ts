@@ -191,9 +191,9 @@ export class JobWriter {
 
   /**
    * Adds the buffered writes: shared keys, counters and the change marker. May be called
-   * repeatedly.
+   * repeatedly. `isRefill` says that the commit claims a job for each one that it finishes.
    */
-  flush(): void {
+  flush({ isRefill = false }: { readonly isRefill?: boolean } = {}): void {
     const { prefix, records, counters } = this.#jobStore;
     const writes = this.#writes;
     for (const [path, write] of this.#sharedWrites) {
@@ -203,10 +203,12 @@ export class JobWriter {
     }
     this.#sharedWrites.clear();
     for (const [counter, by] of this.#counts) {
-      if (this.#usesDeltas && counter !== departureCounterOf('failed')) {
-        writes.set(counters.keyOf(counter, this.#name), records.toValue(by));
-      } else {
-        writes.increment(counters.keyOf(counter), by);
+      const isDelta = this.#usesDeltas && counter !== departureCounterOf('failed');
+      const delta = isDelta ? this.#name : undefined;
+      const key = isRefill ? counters.quietKeyOf(counter, delta) : counters.keyOf(counter, delta);
+      if (isDelta) writes.set(key, records.toValue(by));
+      else {
+        writes.increment(key, by);
         this.#counts.delete(counter);
       }
     }

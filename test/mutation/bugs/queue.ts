@@ -11,7 +11,6 @@ const recovery = editOf('maintenance/recovery');
 const changes = editOf('changes');
 const schedules = editOf('schedules');
 const writer = editOf('writer');
-const limiter = editOf('worker/limits/limiter');
 const progress = editOf('worker/progress');
 const committed = '(await write.commit()).succeeded';
 const danger = "a risk of balsa's design";
@@ -184,7 +183,7 @@ const bugs: readonly Mutant[] = [
     title:
       "a worker that is blocked by `activeMax` is not notified when another worker's job finishes",
     seen: danger,
-    edits: [limiter('meta/entered/`', 'meta/a`')],
+    edits: [editOf('worker/limits/capacity-watch')('counters.freesCapacity(key)', 'false')],
   },
   {
     id: 'window-ends-early',

@@ -125,6 +125,7 @@ export class Maintenance {
     const since = this.#firstRevision ?? (await currentRevision(jobStore, signal));
     const isFirst = this.#firstRevision !== undefined;
     this.#firstRevision = undefined;
+    this.#entered.clear();
     // A watch also stops if the store is restored, after which finished jobs may be active again.
     // After any restart of the watch, the worker therefore re-reads its jobs.
     if (isFirst) claimLoop.wake();
@@ -192,7 +193,8 @@ export class Maintenance {
     if (change.type === 'delete') return;
     const { key, version } = change;
     const value = jobStore.records.fromValue<number>(change.value);
-    const before = version === 1 ? 0 : (this.#entered.get(key) ?? value - 1);
+    const known = version === 1 ? 0 : this.#entered.get(key);
+    const before = known ?? value - 1;
     // On etcd, a commit may write its own counter key (a delta), which counts from 0. The end of
     // its name serves as an offset, so that such jobs are still spread across the workers.
     const offset = isDelta(key) ? Number.parseInt(key.slice(-6), 16) : 0;
@@ -202,9 +204,10 @@ export class Maintenance {
     const delayMs = rotation.claimDelayMs(offset + value);
     const isInStream = nowMs() - this.#lastEventAtMs < streamMs;
     this.#lastEventAtMs = nowMs();
-    if (isInStream && count > 1) claimLoop.wake(rotation.claimDelayMs(offset + version));
-    else if (share >= count) claimLoop.wake();
-    else claimLoop.wake(Math.max(delayMs, rotationStepMs.claim), share);
+    const jobs = { count: known === undefined ? Infinity : count, share: 0 };
+    if (isInStream && count > 1) claimLoop.wake(rotation.claimDelayMs(offset + version), jobs);
+    else if (share >= count) claimLoop.wake(0, jobs);
+    else claimLoop.wake(Math.max(delayMs, rotationStepMs.claim), { ...jobs, share });
   }
 
   /** Moves up to `pages` pages of due jobs out of `delayed/`, and schedules the next run. */

@@ -24,7 +24,7 @@
  */
 
 import type { Change as KeyChange } from '../../../for-features.ts';
-import { batchOf, checkSuccessors, moved, noReserve, reserve } from '../changes.ts';
+import { checkSuccessors, moved, noReserve, openBatchOf, reserve } from '../changes.ts';
 import { readHints } from '../groups/hints.ts';
 import type { Check, StoredJob } from '../job-store.ts';
 import { fencePath } from '../keys.ts';
@@ -38,7 +38,7 @@ import {
   capacityOf,
   isContended,
 } from './commit.ts';
-import { Demand } from './demand.ts';
+import { Demand, type NewJobs } from './demand.ts';
 import { anyApplies, around, type Hooks, hooksOf, type Policy, type PutBack } from './hooks.ts';
 import type { Listeners } from './listeners.ts';
 import type { Outcome } from './outcome.ts';
@@ -102,9 +102,10 @@ export class ClaimLoop {
     let wanted = this.demand.nextClaim(freeSlots, { hasOutcomes: outcomes.length > 0 });
     for (const hook of hooks.defersClaim)
       if (wanted > 0 && hook.when(outcomes) && (await hook.run(outcomes))) wanted = 0;
+    const { hasBacklog } = this.demand;
     const restMs = this.demand.beginClaim({ wanted, freeSlots });
-    const { pending, parked } = this.outcomes;
-    const claim: Claim = { outcomes, wanted, pending: pending.length, parked: parked.length };
+    const [pending, parked] = [this.outcomes.pending.length, this.outcomes.parked.length];
+    const claim: Claim = { outcomes, wanted, pending, parked, hasBacklog };
     for (const hook of hooks.beforeClaim) if (hook.when(claim)) await hook.run(claim);
     if (this.#isEmpty(outcomes.length, claim.wanted)) return 'skipped';
 
@@ -122,7 +123,7 @@ export class ClaimLoop {
     else if (result.kind === 'overtaken') {
       this.demand.recordOvertaken();
       this.wakeInRotation();
-    } else if (result.hasMore) this.demand.raise(restMs);
+    } else if (result.hasMore) this.demand.recordBacklog(restMs);
     return result.kind;
   }
 
@@ -131,7 +132,7 @@ export class ClaimLoop {
     const { jobStore, presence } = this.#parts;
     const fences = [presence, this.#fence as Check];
     const isConcurrent = isContended(this.#parts);
-    const batch = batchOf(jobStore, claim.outcomes, { fences, isConcurrent });
+    const batch = openBatchOf(jobStore, claim.outcomes, { fences, isConcurrent });
     let allowed = claim.wanted;
     for (const hook of this.#hooks.capsClaim)
       if (hook.when(claim, batch.count)) allowed = Math.min(allowed, hook.run(claim, batch.count));
@@ -140,7 +141,18 @@ export class ClaimLoop {
     if (limit > 0) this.serial += 1;
     // A full store must accept claims and removals, but not job records that grow it.
     const options = batch.bytes === 0 ? reserve : noReserve;
-    return { claim, batch, mayClaim: allowed > 0, limit, to, method: 'move', options };
+    return {
+      claim,
+      batch,
+      mayClaim: allowed > 0,
+      limit,
+      picked: undefined,
+      isRefill: false,
+      exhausts: undefined,
+      to,
+      method: 'move',
+      options,
+    };
   }
 
   /** Sends a commit. Its `move` is what claims the first waiting jobs. */
@@ -148,6 +160,7 @@ export class ClaimLoop {
     const { jobStore } = this.#parts;
     const { batch, limit, to, mayClaim } = commit;
     if (this.#isEmpty(batch.count, limit)) return { kind: 'skipped', hasMore: mayClaim };
+    batch.writer.flush(commit);
     if (limit > 0 && commit.method !== 'named')
       batch.write.move({ prefix: `${jobStore.prefix}waiting/`, limit }, to);
     let sent: SentCommit;
@@ -160,7 +173,8 @@ export class ClaimLoop {
     }
     const { response, stored } = sent;
     if (!response.succeeded) return { kind: 'outdated', response };
-    const { revision = 0, moved: claimed = [] } = response;
+    const { revision = 0, moved: renamed = [] } = response;
+    const claimed = commit.picked?.map((entry) => ({ ...entry, revision })) ?? renamed;
     const hasMore = limit > 0 ? response.hasMore === true : mayClaim;
     return { kind: 'committed', revision, stored, claimed, hasMore };
   }
@@ -303,17 +317,45 @@ export class ClaimLoop {
   }
 
   /**
-   * Signals that jobs may be waiting. The worker claims `share` of them immediately, and tries for
-   * more after `delayMs`, which lets other workers go first.
+   * Signals that jobs may be waiting. The worker claims its share of the new `jobs` immediately,
+   * and tries for more after `delayMs`, which lets other workers go first.
    */
-  wake(delayMs = 0, share = 0): void {
-    this.demand.raise(delayMs, share);
-    this.#task.wake(share > 0 ? 0 : delayMs);
+  wake(delayMs = 0, jobs?: NewJobs): void {
+    this.demand.raise(delayMs, jobs);
+    this.#schedule(jobs?.share ? 0 : delayMs);
   }
 
   /** Like `wake`, with a delay that differs for each worker, so that they do not claim together. */
-  wakeInRotation(): void {
-    this.wake(this.#parts.rotation.claimDelayMs(this.serial));
+  wakeInRotation(turn: number = this.serial): void {
+    this.wake(this.#parts.rotation.claimDelayMs(turn));
+  }
+
+  /** Signals that another worker has claimed at least `count` jobs, or all that were waiting. */
+  lowerDemand(count: number): void {
+    this.demand.lower(count);
+    if (this.#stepInMs === Infinity) this.#task.cancelDelayedWake();
+  }
+
+  /**
+   * Signals that claims have been blocked or unblocked, without suggesting that new jobs are
+   * waiting. If the worker has jobs to claim, it does so in rotation.
+   */
+  reschedule(turn: number): void {
+    this.#schedule(this.#parts.rotation.claimDelayMs(turn));
+  }
+
+  /**
+   * Schedules a step, if the current state needs one. If not, the timer of an earlier call is
+   * cancelled, because it would cut the next delay short.
+   */
+  #schedule(delayMs: number): void {
+    if (this.#stepInMs === Infinity) this.#task.cancelDelayedWake();
+    else this.#task.wake(delayMs);
+  }
+
+  /** Whether the worker has read the queue's rules as they were at `revision`, or older ones. */
+  hasRulesOf(revision: number): boolean {
+    return this.#fence !== undefined && this.#fence.revision < revision;
   }
 
   /** Makes the loop take a step, without suggesting that new jobs are waiting. */

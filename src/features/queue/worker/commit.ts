@@ -7,7 +7,7 @@
  */
 
 import type { MoveResult, StoreEntry } from '../../../for-features.ts';
-import { type Batch, isFailure, type reserve } from '../changes.ts';
+import { type Batch, isFailure, type OpenBatch, type reserve } from '../changes.ts';
 import type { Check, JobStore } from '../job-store.ts';
 import type { Listeners } from './listeners.ts';
 import type { Outcome } from './outcome.ts';
@@ -23,17 +23,36 @@ export interface Claim {
   readonly pending: number;
   /** How many outcomes were parked at that time (`pending-outcomes.ts`). */
   readonly parked: number;
+  /** Whether the worker's previous claim left jobs waiting, and this one follows without a read. */
+  readonly hasBacklog: boolean;
+}
+
+/** What a claim knows about the queue's limits, provided that it commits and gets all its jobs. */
+export interface ExhaustedLimits {
+  /** The claim uses all the capacity under `activeMax` that was freed up to this revision. */
+  readonly fullAsOf?: number;
+  /** The rate limit allows no further start before this time, in ms since 1970. */
+  readonly nextStartAt?: number;
 }
 
 /** A commit that is about to be sent. */
 export interface Commit {
   readonly claim: Claim;
   /** The atomic write, with as many of the claim's outcomes as fit. */
-  readonly batch: Batch;
+  readonly batch: OpenBatch;
   /** Whether the policies allow any job to be claimed, even if none fits into this commit. */
   readonly mayClaim: boolean;
   /** The maximum number of jobs that this commit claims. May be 0. */
   readonly limit: number;
+  /** For the method `named`, the jobs that the policy has picked, under their new keys. */
+  picked: readonly Pick<StoreEntry, 'key' | 'value'>[] | undefined;
+  /**
+   * Whether the commit claims a job for each one that it finishes, so that it need not wake the
+   * workers that wait for capacity under `activeMax`.
+   */
+  isRefill: boolean;
+  /** The limits that this claim uses up. */
+  exhausts: ExhaustedLimits | undefined;
   /** The prefix that replaces `waiting/` in the keys of the claimed jobs. */
   readonly to: string;
   /**
@@ -80,7 +99,12 @@ interface CommitScope {
 }
 
 /** The number of writes that claiming one job takes on etcd. */
-const operationsPerClaim = 2;
+export const operationsPerClaim = 2;
+
+/** The number of jobs that a commit asks for. A `move` may get fewer. */
+export function sizeOf({ picked, limit }: Commit): number {
+  return picked?.length ?? limit;
+}
 
 /** Whether other workers compete for the same waiting jobs on etcd. */
 export function isContended({ jobStore, rotation }: CommitScope): boolean {

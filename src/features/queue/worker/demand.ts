@@ -5,19 +5,34 @@
  * Every worker is notified of every new job. So that they do not all compete for it, each worker
  * has a _share_ of the new jobs, which it claims immediately. It tries for the others after a delay
  * (`rotation.ts`), and checks with a read first, which is cheaper than a commit that finds nothing.
+ * It skips that read too if the others report that they have claimed all the new jobs
+ * (`claim-reports.ts`).
  */
 
 import type { JobStore } from '../job-store.ts';
 
+/** Jobs that have just entered `waiting`. */
+export interface NewJobs {
+  /** How many there are, or `Infinity` if that is unknown. */
+  readonly count: number;
+  /** How many of them this worker claims without a delay. */
+  readonly share: number;
+}
+
 export class Demand {
+  /** Whether the latest claim left jobs waiting, with no check since then. */
+  hasBacklog = false;
   /**
    * How long to wait before claiming jobs for a free slot. A value above 0 means that another
    * worker has first pick of the new jobs.
    *
    * Invariant: the value is `Infinity` only if the latest read or claim found no job that may
-   * start, or is still in flight, and `raise` has not been called since it began.
+   * start, or is still in flight, and other workers have claimed all jobs that `raise` has
+   * announced since it began.
    */
   #delayMs = Infinity;
+  /** An upper bound on the number of those announced jobs that are still waiting. */
+  #unclaimed = 0;
   /** How many of the new jobs are assigned to this worker. It claims those without waiting. */
   #share = 0;
   /** Whether the last check left a job to another worker, with no claim since then. */
@@ -30,10 +45,20 @@ export class Demand {
     return this.#share > 0 ? 0 : this.#delayMs;
   }
 
-  /** Records that jobs may be waiting: `share` to claim immediately, and more after `delayMs`. */
-  raise(delayMs = 0, share = 0): void {
+  /** Records that jobs may be waiting, which the worker should try to claim after `delayMs`. */
+  raise(delayMs = 0, jobs?: NewJobs): void {
     this.#delayMs = Math.min(this.#delayMs, delayMs);
-    this.#share += share;
+    this.#share += jobs?.share ?? 0;
+    this.#unclaimed += jobs?.count ?? Infinity;
+  }
+
+  /**
+   * Records that another worker has claimed at least `count` jobs, or else all that were waiting.
+   * The calls must be in the order of the commits, relative to the announcements of new jobs.
+   */
+  lower(count: number): void {
+    this.#unclaimed = Math.max(0, this.#unclaimed - count);
+    if (this.#unclaimed === 0) this.#clear();
   }
 
   /** Makes the next commit store its outcomes without a claim, which could make it fail again. */
@@ -65,11 +90,17 @@ export class Demand {
   }): number {
     const restMs = wanted < freeSlots ? this.#delayMs : 0;
     if (wanted > 0) {
-      this.#delayMs = Infinity;
-      this.#share = 0;
+      this.#clear();
       this.#hasLeftJob = false;
+      this.hasBacklog = false;
     }
     return restMs;
+  }
+
+  /** Records that a claim left jobs waiting. `restMs` is the result of its `beginClaim`. */
+  recordBacklog(restMs: number): void {
+    this.raise(restMs);
+    this.hasBacklog = true;
   }
 
   /**
@@ -82,8 +113,18 @@ export class Demand {
    */
   async check(jobStore: JobStore): Promise<number> {
     this.#delayMs = Infinity;
+    this.#unclaimed = 0;
+    this.hasBacklog = false;
     const { length } = await jobStore.paths({ prefix: 'waiting/', limit: 2 });
     this.#hasLeftJob = length === 1 && this.#delayMs !== Infinity && !this.#hasLeftJob;
-    return this.#hasLeftJob ? 0 : length;
+    if (!this.#hasLeftJob) return length;
+    this.#unclaimed = Infinity;
+    return 0;
+  }
+
+  #clear(): void {
+    this.#delayMs = Infinity;
+    this.#share = 0;
+    this.#unclaimed = 0;
   }
 }

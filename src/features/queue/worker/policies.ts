@@ -14,11 +14,20 @@ import { StoppingGroups } from '../groups/grace.ts';
 import { displacedAmong, isNewlyAdmitted } from '../groups/group-queue.ts';
 import { PriorityGate } from '../groups/priority-gate.ts';
 import type { StoredJob } from '../job-store.ts';
-import { groupIn, markerPath, parkedPath, priorityIn, refundPath } from '../keys.ts';
+import {
+  groupIn,
+  markerPath,
+  parkedPath,
+  priorityIn,
+  refundPath,
+  reportPath,
+  workerPath,
+} from '../keys.ts';
 import type { Successors } from '../maintenance/successors.ts';
 import { isRepeatableLastAttempt } from '../writer.ts';
 import type { ClaimLoop, ClaimParts } from './claim-loop.ts';
-import { type Claim, type Commit, isContended } from './commit.ts';
+import { type ClaimReport, reportingWorkersMin, sendWithReport } from './claim-reports.ts';
+import { type Claim, type Commit, isContended, sizeOf } from './commit.ts';
 import { FullStoreFallback } from './full-store-fallback.ts';
 import type { Policy } from './hooks.ts';
 import { isolationOf } from './isolation.ts';
@@ -46,7 +55,11 @@ export function policiesOf(parts: PolicyParts, loop: ClaimLoop): Policy[] {
   const announcements = new ParkedAnnouncements(parts.jobStore, parts.presence, loop.outcomes);
   const limiter = new Limiter(
     { ...parts, parked: announcements },
-    { onCapacity: () => loop.wakeInRotation(), onDue: () => loop.requestStep() },
+    {
+      onCapacity: (turn) => loop.wakeInRotation(turn),
+      onChange: (turn) => loop.reschedule(turn),
+      onDue: () => loop.requestStep(),
+    },
   );
   const gate = new PriorityGate(parts);
   const fallback = new FullStoreFallback(parts, loop);
@@ -62,6 +75,8 @@ export function policiesOf(parts: PolicyParts, loop: ClaimLoop): Policy[] {
     fullStore(scope),
     parkedJobs(scope),
     limits(scope),
+    holds(scope),
+    claimReports(scope),
     poisonJobs(scope),
   ];
 }
@@ -277,11 +292,6 @@ function limits({ loop, limiter, gate, closing }: Scope): Policy {
   const isLimited = ({ wanted }: Claim): boolean => limiter.hasLimits && wanted > 0;
   return {
     onRules: { when: always, run: (rules) => limiter.setRules(rules) },
-    // Another worker has returned unused starts to the rate limit.
-    onKeyChange: {
-      when: (path) => path === refundPath && limiter.isThrottled,
-      run: () => loop.wakeInRotation(),
-    },
     beforeClaim: {
       when: isLimited,
       run: async (claim) => {
@@ -296,12 +306,78 @@ function limits({ loop, limiter, gate, closing }: Scope): Policy {
     },
     // Claim immediately, so that the commit that frees capacity under `activeMax` also uses it.
     afterAttempt: {
-      when: () => limiter.hasLimits && limiter.isScarce,
+      when: () =>
+        limiter.hasLimits &&
+        limiter.isScarce &&
+        (limiter.capacityWatch.hold.isAwaited || loop.demand.claimInMs !== Infinity),
       run: () => loop.demand.raise(),
     },
     afterStep: {
       when: () => limiter.hasLimits && limiter.mustSettle(closing.aborted),
       run: () => limiter.settle({ isClosing: closing.aborted }),
+    },
+  };
+}
+
+/** Keeps a worker from sending requests while it knows that a limit is used up. */
+function holds({ loop, limiter, rotation }: Scope): Policy {
+  const { capacityWatch, rateHold } = limiter;
+  const { outcomes } = loop;
+  const isScarce = (): boolean => limiter.hasLimits && limiter.isScarce;
+  return {
+    // A worker's own outcomes make room for as many new jobs.
+    blocksClaims: {
+      when: () =>
+        limiter.hasLimits &&
+        (rateHold.isHeld ||
+          (limiter.isFull && outcomes.pending.length + outcomes.parked.length === 0)),
+    },
+    onKeyChange: {
+      when: () => limiter.hasLimits,
+      run: (path, { revision }) => {
+        if (path === refundPath) rateHold.release(revision);
+        else if (path.startsWith('meta/entered/waiting')) capacityWatch.handleNewJobs();
+        // A worker rewrites or loses its key after a failure, which may have cost a correction.
+        else if (path.startsWith(workerPath)) capacityWatch.handleFreed(revision);
+      },
+    },
+    // The worker that frees capacity does not wait for its watch to say so.
+    aroundCommit: {
+      when: ({ batch }) => isScarce() && batch.count > 0,
+      run: async (commit, send) => {
+        commit.isRefill = rotation.hasPeers && sizeOf(commit) >= commit.batch.count;
+        const result = await send();
+        if (result.kind === 'committed' && result.claimed.length < result.stored.length)
+          capacityWatch.handleFreed(result.revision);
+        return result;
+      },
+    },
+    afterAttempt: {
+      when: (_, outcome) => outcome === undefined && isScarce(),
+      run: () => capacityWatch.hold.release(),
+    },
+  };
+}
+
+/** Tells the other workers about a claim, and skips the reads that theirs make unnecessary. */
+function claimReports(scope: Scope): Policy {
+  const { jobStore, presence, loop, limiter, rotation } = scope;
+  return {
+    aroundCommit: {
+      when: ({ limit, isRefill }) =>
+        isRefill || (limit > 0 && rotation.count >= reportingWorkersMin),
+      run: (commit, send) => sendWithReport(scope, commit, send),
+    },
+    onKeyChange: {
+      when: (path) => path === reportPath,
+      run: (_, change) => {
+        if (change.type === 'delete') return;
+        const report = jobStore.records.fromValue<ClaimReport>(change.value);
+        // A worker's own claim has accounted for its jobs already.
+        if (report.worker !== presence.name) loop.lowerDemand(report.count);
+        if (report.hasFreed) limiter.capacityWatch.handleFreed(change.revision);
+        else if (loop.hasRulesOf(change.revision)) limiter.handleExhausted(report);
+      },
     },
   };
 }

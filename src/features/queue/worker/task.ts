@@ -63,7 +63,7 @@ export class Task {
   readonly #retries = new Retries();
   #isWanted = false;
   #isRunning = false;
-  #cancelDelayedWake: Cancel | undefined;
+  #cancelTimer: Cancel | undefined;
   #deadline: Cancel | undefined;
   #alarms: Cancel[] = [];
 
@@ -71,7 +71,7 @@ export class Task {
     this.#step = step;
     this.#scope = scope;
     scope.signal.addEventListener('abort', () => {
-      this.#cancelDelayedWake?.();
+      this.cancelDelayedWake();
       this.#deadline?.();
       for (const cancel of this.#alarms) cancel();
     });
@@ -84,11 +84,17 @@ export class Task {
   wake(delayMs = 0): void {
     if (this.#scope.signal.aborted) return;
     if (delayMs > 0) {
-      this.#cancelDelayedWake ??= startRealTimer(delayMs, () => this.wake());
+      this.#cancelTimer ??= startRealTimer(delayMs, () => this.wake());
       return;
     }
     this.#isWanted = true;
     if (!this.#isRunning) void this.#run();
+  }
+
+  /** Cancels the delayed wake-up, if one is pending. */
+  cancelDelayedWake(): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
   }
 
   /**
@@ -128,8 +134,7 @@ export class Task {
     await undefined;
     while (this.#isWanted && !signal.aborted) {
       this.#isWanted = false;
-      this.#cancelDelayedWake?.();
-      this.#cancelDelayedWake = undefined;
+      this.cancelDelayedWake();
       try {
         await this.#step();
         this.#retries.reset();

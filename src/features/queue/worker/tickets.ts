@@ -114,7 +114,7 @@ export class Tickets {
   async claim(commit: Commit, send: Send): Promise<CommitResult> {
     const { batch, limit, to } = commit;
     const { entries, rest } = await this.#drawShare(limit);
-    const moved = entries.map((entry) => {
+    commit.picked = entries.map((entry) => {
       const key = to + this.#jobStore.pathOf(entry.key).slice(prefix.length);
       batch.write.check(entry).delete(entry.key).set(key, entry.value);
       return { key, value: entry.value };
@@ -124,8 +124,7 @@ export class Tickets {
     const result = await this.release(commit, send);
     if (result.kind === 'committed') {
       if (rest === 'promised') this.#demand.raise(recheckMs);
-      const claimed = moved.map((entry) => ({ ...entry, revision: result.revision }));
-      return { ...result, claimed, hasMore: rest === 'more' };
+      return { ...result, hasMore: rest === 'more' };
     }
     if (result.kind !== 'outdated' || !hasFailedAny(result.response, entries)) return result;
     this.#wrongGuesses += 1;

@@ -25,9 +25,10 @@ export class LimitedClaims {
    * Reads what the limits allow. Resolves to whether the claim is about to take capacity under
    * `activeMax` that other workers compete for.
    */
-  async readAllowance({ wanted, pending }: Claim): Promise<boolean> {
+  async readAllowance({ wanted, pending, parked, hasBacklog }: Claim): Promise<boolean> {
     const limiter = this.#limiter;
-    this.#allowance = await limiter.allowance({ wanted, ending: pending });
+    const mayRefill = hasBacklog && parked === 0;
+    this.#allowance = await limiter.allowance({ wanted, ending: pending, mayRefill });
     const { starts, slots } = this.#allowance;
     return limiter.isScarce && starts > 0 && slots > 0;
   }
@@ -49,6 +50,7 @@ export class LimitedClaims {
     // The guard is the shared key that enforces the limits.
     const { guard } = booking;
     if (guard) commit.method = 'exclusive-move';
+    commit.exhausts = booking.exhausts;
     let result: ClaimResult;
     try {
       result = await send();

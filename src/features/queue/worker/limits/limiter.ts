@@ -26,8 +26,10 @@
  * they would exceed the limit. The new worker therefore writes the key `meta/joined` first, and
  * then counts the active jobs. Every claim that relies on an ample limit requires that key to be
  * unchanged. An earlier claim is thus included in the count, and a later one fails.
+ *
+ * A worker that finds a limit used up is _held back_ (`hold.ts`), and sends no requests until
+ * capacity is freed (`capacity-watch.ts`) or the rate limit allows the next start.
  */
-import { isRaftError } from '../../../../base/errors.ts';
 import { assert } from '../../../../for-features.ts';
 import { nowMs } from '../../../shared/ambient.ts';
 import { type Batch, reserve } from '../../changes.ts';
@@ -35,13 +37,16 @@ import type { Check, JobStore } from '../../job-store.ts';
 import { joinedPath, locationOf } from '../../keys.ts';
 import type { MaintenanceScope } from '../../maintenance/scope.ts';
 import { type Rules, totalSlotsOf } from '../../rules.ts';
-import { currentRevision } from '../../simulation-hooks.ts';
+import type { ExhaustedLimits } from '../commit.ts';
 import type { Presence } from '../presence.ts';
 import type { Rotation } from '../rotation.ts';
 import { Task } from '../task.ts';
+import { CapacityWatch } from './capacity-watch.ts';
+import { Hold, type HoldCallbacks } from './hold.ts';
 import type { ParkedAnnouncements } from './parked.ts';
 import { PrepaidStarts } from './prepaid.ts';
 import {
+  aheadMs,
   type Rate,
   type StartEntry,
   StartLog,
@@ -66,6 +71,8 @@ export interface Allowance {
    * takes.
    */
   readonly reading?: StartLogSnapshot;
+  /** `slots` includes all the capacity that was freed up to this revision. */
+  readonly freedAt?: number;
 }
 
 /**
@@ -76,11 +83,18 @@ export interface Booking {
   readonly isPrepaid: boolean;
   readonly guard?: Check;
   readonly logged?: StartEntry;
+  readonly exhausts?: ExhaustedLimits;
 }
 
-interface Callbacks {
-  /** Called when a limit may allow more jobs. */
-  readonly onCapacity: () => void;
+/** A claim of up to `wanted` jobs, in a commit that also finishes `ending` jobs. */
+interface Request {
+  readonly wanted: number;
+  readonly ending: number;
+  /** Whether more jobs are probably waiting, and the worker has no parked outcomes. */
+  readonly mayRefill: boolean;
+}
+
+interface Callbacks extends HoldCallbacks {
   /** Called when `mustSettle` becomes true. */
   readonly onDue: () => void;
 }
@@ -88,16 +102,15 @@ interface Callbacks {
 export class Limiter {
   /** Whether the queue has `activeMax` or `startsMax`. If not, claims do not consult the limiter. */
   hasLimits = false;
-  /** Whether the latest `allowance` call found the rate limit used up, or is still reading it. */
-  isThrottled = false;
+  readonly capacityWatch: CapacityWatch;
+  readonly rateHold: Hold;
   readonly #jobStore: JobStore;
   readonly #presence: Presence;
   readonly #rotation: Rotation;
   readonly #parked: ParkedAnnouncements;
-  readonly #wake: () => void;
-  /** Calls `onCapacity` when the rate limit allows the next start. */
+  /** Releases `rateHold` when the rate limit allows the next start. */
   readonly #alarm: Task;
-  readonly #watcher: Task;
+  #alarmAt = 0;
   readonly #log: StartLog;
   readonly #prepaid: PrepaidStarts;
   #rules: Rules = {};
@@ -114,32 +127,39 @@ export class Limiter {
    * slot total that omits this worker.
    */
   #mustAnnounceJoin = true;
-  #watching: AbortController | undefined;
+  /**
+   * Whether a count under the current rules has found `activeMax` respected. Only a change of the
+   * rules can make that false again.
+   */
+  #isWithinLimit = false;
 
   constructor(
-    {
-      jobStore,
-      presence,
-      rotation,
-      parked,
-    }: Omit<MaintenanceScope, 'adder'> & { readonly parked: ParkedAnnouncements },
-    { onCapacity, onDue }: Callbacks,
+    scope: Omit<MaintenanceScope, 'adder'> & { readonly parked: ParkedAnnouncements },
+    callbacks: Callbacks,
   ) {
+    const { jobStore, presence, rotation, parked } = scope;
     this.#jobStore = jobStore;
     this.#presence = presence;
     this.#rotation = rotation;
     this.#parked = parked;
-    this.#wake = onCapacity;
-    this.#alarm = new Task(presence, async () => onCapacity());
-    this.#watcher = new Task(presence, () => this.#watch());
+    this.capacityWatch = new CapacityWatch(scope, callbacks);
+    this.rateHold = new Hold(callbacks);
+    this.#alarm = new Task(presence, async () => this.rateHold.release(this.#alarmAt));
     this.#log = new StartLog(jobStore);
-    this.#prepaid = new PrepaidStarts(this.#log, rotation, onDue);
-    presence.signal.addEventListener('abort', () => this.#watching?.abort());
+    this.#prepaid = new PrepaidStarts(this.#log, rotation, callbacks.onDue);
   }
 
   /** Whether the workers compete for capacity under `activeMax`. */
   get isScarce(): boolean {
     return this.#capacity === 'scarce';
+  }
+
+  /**
+   * Whether `activeMax` is known to leave no capacity. Jobs that are active but not running, because
+   * the store is full, always call for a new count.
+   */
+  get isFull(): boolean {
+    return this.isScarce && this.capacityWatch.hold.isHeld && this.#isCountPlain;
   }
 
   setRules(rules: Rules): void {
@@ -149,6 +169,20 @@ export class Limiter {
     this.hasLimits = activeMax !== undefined || this.#rate !== undefined;
     this.#prepaid.setRate(this.#rate);
     this.#setCapacity(activeMax === undefined ? 'unlimited' : 'scarce');
+    this.#isWithinLimit = false;
+    this.capacityWatch.hold.release();
+    this.rateHold.release();
+  }
+
+  /** Holds this worker back, because a claim under the current rules has used up these limits. */
+  handleExhausted({ fullAsOf, nextStartAt }: ExhaustedLimits): void {
+    if (fullAsOf !== undefined) this.capacityWatch.handleFull(fullAsOf);
+    if (nextStartAt === undefined || !this.#rate || this.#prepaid.state !== 'none') return;
+    // A later time comes from a wrong clock, for which only a read of the log can correct.
+    const waitMs = nextStartAt - nowMs();
+    if (waitMs <= 0 || waitMs > this.#rate.windowMs + aheadMs || this.rateHold.isHeld) return;
+    this.rateHold.report();
+    this.#setAlarm(nextStartAt);
   }
 
   /** Whether unused prepaid starts have to be returned to the rate limit. */
@@ -168,13 +202,12 @@ export class Limiter {
   }
 
   /**
-   * Computes what the limits allow for a claim of `wanted` jobs, in a commit that also finishes
-   * `ending` jobs.
+   * Computes what the limits allow for a claim.
    *
    * The `starts` key is read first. Any guarded claim that the later reads miss has changed that
    * key, and so makes this claim fail.
    */
-  async allowance(claim: { wanted: number; ending: number }, mayPrepay = true): Promise<Allowance> {
+  async allowance(claim: Request, mayPrepay = true): Promise<Allowance> {
     const [rate, prepaid] = [this.#rate, this.#prepaid];
     const { wanted, ending } = claim;
     // More slots have joined than the limit covers, so a fast-path claim would fail.
@@ -183,19 +216,23 @@ export class Limiter {
     if (prepaid.state !== 'none' && prepaid.left <= 0) await this.settle({ isClosing: false });
     const { left: own } = prepaid;
     const isPrepaid = own > 0;
-    this.isThrottled = rate !== undefined && !isPrepaid;
+    const isMetered = rate !== undefined && !isPrepaid;
     const most = isPrepaid ? Math.min(wanted, own) : wanted;
-    if (!this.isThrottled && !this.isScarce) return { starts: most, slots: Infinity, isPrepaid };
+    if (!isMetered && !this.isScarce) return { starts: most, slots: Infinity, isPrepaid };
+    if (!isMetered && this.#refillsWithoutCount(claim))
+      return { starts: most, slots: 0, isPrepaid };
+    if (isMetered) this.rateHold.beginRead();
     const reading = await this.#log.read(rate);
     const left = rate && !isPrepaid ? rate.startsMax - sumOf(reading.starts) : most;
+    this.rateHold.endRead({ isUsedUp: left <= 0 });
     if (rate && left <= 0) {
-      this.#alarm.wakeBy(this.#log.nextStartAt(reading.starts, rate));
+      this.#setAlarm(this.#log.nextStartAt(reading.starts, rate));
       return { starts: 0, slots: 0, isPrepaid };
     }
-    this.isThrottled = false;
+    const { freedAt } = this.capacityWatch;
     const [{ length }, slots] = await Promise.all([
       this.#jobStore.paths({ prefix: 'waiting/', limit: Math.min(most, left) + 1 }),
-      this.isScarce ? this.#readSlots() : Infinity,
+      this.isScarce ? this.#countSlots() : Infinity,
     ]);
     const isBusy = mayPrepay && !isPrepaid && length > wanted && slots + ending > 0;
     if (rate && isBusy && prepaid.countFor(reading.starts, rate, wanted) > 0) {
@@ -203,11 +240,19 @@ export class Limiter {
       return await this.allowance(claim, false);
     }
     const starts = Math.min(length, most, left);
-    return { starts, slots: this.isScarce ? slots : Infinity, isPrepaid, reading };
+    return { starts, slots: this.isScarce ? slots : Infinity, isPrepaid, reading, freedAt };
+  }
+
+  /** Whether a claim can only replace the jobs that its commit finishes, and surely may. */
+  #refillsWithoutCount({ ending, mayRefill }: Request): boolean {
+    return (
+      ending > 0 && mayRefill && this.isFull && this.#isWithinLimit && !this.#parked.isAnnounced
+    );
   }
 
   /** Adds the checks and writes to a batch that the limits require for a claim of `count` jobs. */
-  book({ write, count: ended }: Batch, { isPrepaid, reading }: Allowance, count: number): Booking {
+  book({ write, count: ended }: Batch, allowance: Allowance, count: number): Booking {
+    const { isPrepaid, reading, slots, freedAt } = allowance;
     const rate = isPrepaid ? undefined : this.#rate;
     // A parked job is active but not running, because a full store rejected its outcome. After this
     // worker announces such a job, other workers stop counting the job as active, so finishing it
@@ -221,10 +266,21 @@ export class Limiter {
     );
     const { key, revision, starts } = reading;
     const logged = rate && ([nowMs() + slackMsOf(rate), count] as const);
-    this.#log.set(write, reading, logged ? [...starts, logged] : starts, {
-      hasCopy: this.#rate !== undefined,
-    });
-    return { isPrepaid, guard: { key, revision }, ...(logged && { logged }) };
+    const next = logged ? [...starts, logged] : starts;
+    this.#log.set(write, reading, next, { hasCopy: this.#rate !== undefined });
+    const fillsCapacity = count >= slots + ended && this.#isCountPlain && !!freedAt;
+    const fillsWindow = rate !== undefined && sumOf(next) >= rate.startsMax;
+    const exhausts = {
+      ...(fillsCapacity && { fullAsOf: freedAt }),
+      ...(fillsWindow && { nextStartAt: this.#log.nextStartAt(next, rate) }),
+    };
+    const isExhausting = fillsCapacity || fillsWindow;
+    return {
+      isPrepaid,
+      guard: { key, revision },
+      ...(logged && { logged }),
+      ...(isExhausting && { exhausts }),
+    };
   }
 
   /**
@@ -253,6 +309,16 @@ export class Limiter {
     }));
   }
 
+  /** Like `#readSlots`, and holds the worker back if no capacity is left. */
+  async #countSlots(): Promise<number> {
+    const { hold } = this.capacityWatch;
+    hold.beginRead();
+    const slots = await this.#readSlots();
+    hold.endRead({ isUsedUp: slots <= 0 && this.isScarce });
+    this.#isWithinLimit = slots >= 0;
+    return slots;
+  }
+
   /**
    * Reads how many more jobs may be active under a scarce limit. Also detects that the limit has
    * become ample.
@@ -278,37 +344,25 @@ export class Limiter {
     return activeMax - (await this.#countActive());
   }
 
+  /** Whether every active job counts against `activeMax`, as far as this worker knows. */
+  get #isCountPlain(): boolean {
+    return !this.#parked.mustRead && this.#rotation.orphans === 0;
+  }
+
   async #countActive(): Promise<number> {
-    if (!this.#parked.mustRead && this.#rotation.orphans === 0)
-      return await this.#jobStore.activeCount();
+    if (this.#isCountPlain) return await this.#jobStore.activeCount();
     return await this.#parked.countRunning(() => readActiveOfLiveWorkers(this.#jobStore));
+  }
+
+  #setAlarm(atMs: number): void {
+    this.#alarmAt = atMs;
+    this.#alarm.wakeBy(atMs);
   }
 
   #setCapacity(capacity: 'unlimited' | 'ample' | 'scarce'): void {
     this.#capacity = capacity;
     this.#mustAnnounceJoin &&= capacity === 'scarce';
-    if (capacity !== 'scarce') this.#watching?.abort();
-    else if (!this.#watching || this.#watching.signal.aborted) this.#watcher.wake();
-  }
-
-  /**
-   * While `activeMax` is scarce, wakes the claim loop whenever any worker finishes a job, which
-   * frees capacity. Each such commit changes one of the watched counters.
-   */
-  async #watch(): Promise<void> {
-    if (!this.isScarce || this.#presence.signal.aborted) return;
-    const { store, prefix } = this.#jobStore;
-    this.#watching = new AbortController();
-    const { signal } = this.#watching;
-    try {
-      const since = await currentRevision(this.#jobStore, signal);
-      this.#wake();
-      const departures = { prefix: `${prefix}meta/`, lt: `${prefix}meta/entered/` };
-      for await (const _ of store.watch(departures, { since, signal })) this.#wake();
-    } catch (error) {
-      if (isRaftError(error, 'RAFT_COMPACTED')) this.#watcher.wake();
-      else if (!signal.aborted) throw error;
-    }
+    this.capacityWatch.setLimit(capacity === 'scarce' ? this.#rules.activeMax : undefined);
   }
 }
 
