@@ -85,6 +85,8 @@ export interface PageQuery extends KeySpan {
    * What to return. With `keys`, all values are `undefined`. With `count`, there are no entries.
    */
   readonly what: 'entries' | 'keys' | 'count';
+  /** Whether the caller reads no further page once it has `limit` entries. Default false. */
+  readonly endsAtLimit?: boolean;
   /** Whether a `keys` query needs each entry's `leaseId`. Otherwise the engine may omit it. */
   readonly needsLease?: boolean;
   /** Whether to leave the values encoded, so that each entry is a `RawEntry`. Default false. */

@@ -58,6 +58,7 @@ export async function* pagesOf(
       start: rest.start,
       end: rest.end,
       limit,
+      endsAtLimit: limit === left,
       isReverse,
       revision,
       what,

@@ -1,7 +1,8 @@
 /**
  * Reads and guards the ranges that skip the records of queues, caches and adapters
  * (`protocol/reserved-keys.ts`). The engine gets one request or guard for each visible part, so it
- * never scans the records in between.
+ * never scans the records in between. A read with a limit tries its first part alone, because a
+ * page such as `{ gt: cursor, limit: 10 }` rarely reaches a reserved prefix.
  */
 import { isRaftError } from '../base/errors.ts';
 import { visiblePartsOf } from '../protocol/reserved-keys.ts';
@@ -20,6 +21,11 @@ export function visibleReader(readPage: ReadPage, hold?: Holder['hold']): ReadPa
   const readParts = async (parts: KeySpan[], query: PageQuery, call: ReadCall): Promise<Page> => {
     using _hold = query.what === 'count' ? hold?.(query.revision) : undefined;
     if (query.revision !== 0) return await pageOf(readPage, parts, query, call);
+    if (query.endsAtLimit && query.what !== 'count') {
+      const { start, end } = parts.at(query.isReverse ? -1 : 0) as KeySpan;
+      const page = await readPage({ ...query, start, end }, call);
+      if (page.entries.length >= query.limit) return { ...page, hasMore: true };
+    }
     for (let { latestAtMs } = query, left = restarts; ;) {
       // An engine deletes a range's expired keys only for a read of the latest revision. Such a
       // read of every part therefore comes first, and the newest of their revisions is used.

@@ -75,6 +75,22 @@ test.serial('a range does not scan the records that it skips', async (t) => {
   });
 });
 
+test.serial('a page that ends before any reserved prefix reads only its own keys', async (t) => {
+  await simulate({ seed: 1, faults: [] }, async ({ cluster: store }) => {
+    await store.setMany(['a1', 'a2', 'c', 'f', 'm', 't', 'z1', 'z2'].map((key) => [key, 1]));
+    const costOf = async (range) => {
+      const before = scannedKeyCount();
+      return [
+        await Array.fromAsync(store.keys({ ...range, limit: 2 })),
+        scannedKeyCount() - before,
+      ];
+    };
+
+    t.deepEqual(await costOf({ gte: 'a' }), await costOf({ prefix: 'a' }));
+    t.deepEqual(await costOf({ reverse: true }), await costOf({ prefix: 'z', reverse: true }));
+  });
+});
+
 test.serial('a range delete across records frees space in a full store', async (t) => {
   await using store = await createCluster({ ...options, storeBytesMax: 2 ** 16 });
   await store.set('keyv/n/1', 1);
