@@ -164,14 +164,6 @@ export class Space {
   }
 
   /**
-   * @internal Whether the actor is waiting. A cluster's supervisor is while a network fault is
-   * active.
-   */
-  isWaiting(id: ActorId): boolean {
-    return Atomics.load(this.#waits, id) === waiting;
-  }
-
-  /**
    * Tries to mark an actor as quiescent. Returns true if it may sleep until some actor starts
    * waiting.
    *

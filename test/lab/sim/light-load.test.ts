@@ -46,6 +46,11 @@ async function asleep(t: ExecutionContext, { seed = 1, size = 3, timers = {} } =
   return { world, store, actor, pass, leader, term };
 }
 
+/** Whether the actor has set its waiting flag. */
+function isWaiting({ wiring }: World, actor: number): boolean {
+  return new Int32Array(wiring.space.buffers.waits)[actor] === 1;
+}
+
 /** Stalls a node. Unlike a pause, a stall is not announced to the other nodes. */
 function stall(node: SimNode, isStalled = true): void {
   Object.defineProperty(node, 'isStalled', { value: isStalled, configurable: true });
@@ -242,10 +247,10 @@ test('a client whose timers run late sets the waiting flag as soon as its first 
   stall(leader);
   store.set('k', 'new').catch(() => {});
   await pass(99);
-  t.false(world.wiring.space.isWaiting(actor));
+  t.false(isWaiting(world, actor));
   await pass(2);
 
-  t.true(world.wiring.space.isWaiting(actor));
+  t.true(isWaiting(world, actor));
 });
 
 test('calls from another process set the waiting flag only once one has been pending for 20 ms @slow', async (t) => {
@@ -275,7 +280,7 @@ test('calls from another process set the waiting flag only once one has been pen
   const waitsAfter = async (ms: number): Promise<boolean> => {
     stores[1].set('k', ms).catch(() => {});
     await pass(ms);
-    return world.wiring.space.isWaiting(hostActors[0]);
+    return isWaiting(world, hostActors[0]);
   };
 
   for (let call = 0; call < 30; call += 1) t.false(await waitsAfter(3));
