@@ -24,7 +24,8 @@ export interface CacheLimits {
   readonly pageRecords: number;
   /**
    * How many of the oldest records an eviction pass remembers as candidates. To evict more, it has
-   * to scan the cache a second time.
+   * to scan the cache a second time. A handle keeps an inventory only of a cache with at most this
+   * many entries, and with at most twice as many keys.
    */
   readonly poolRecords: number;
   /**

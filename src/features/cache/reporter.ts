@@ -140,6 +140,7 @@ export class Reporter {
         .join('');
       if (!(await allocator.writeIfSpare(`a/${newToken()}`, text))) return;
       for (const key of keys) readLog.hits.delete(key);
+      allocator.onHitsReported(keys);
     }
   }
 }

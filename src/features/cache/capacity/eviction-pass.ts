@@ -3,7 +3,7 @@
  * the store keys that hold the cache's entries and bookkeeping.
  *
  * Writers reserve space in blocks (_grants_) by incrementing the shared counter `taken`, and may
- * write while `taken - freed` is within the capacity. Only an eviction pass raises `freed`:
+ * write while `taken - freed` is within the capacity. An eviction pass raises `freed`:
  *
  * 1. It begins a new _epoch_, which cancels all unused grants.
  * 2. It scans the records written before the epoch (`EvictionScan`), and deletes expired and
@@ -53,9 +53,43 @@ export function isEvictionRunning({ eviction }: UsageCounters): boolean {
  * Returns the number of reserved bytes above which a pass is due. A large cache starts earlier, so
  * that the scan finishes before space runs out.
  */
-export function evictionThresholdOf({ eviction }: UsageCounters, capacity: number): number {
-  const headroom = capacity > longScanBytes ? (capacity - eviction.keptBytes) / 3 : 0;
+export function evictionThresholdOf(
+  { keptBytes }: Pick<EvictionState, 'keptBytes'>,
+  capacity: number,
+): number {
+  const headroom = capacity > longScanBytes ? (capacity - keptBytes) / 3 : 0;
   return Math.min(watermarks.high * capacity, capacity - headroom);
+}
+
+/**
+ * Returns the size above which a cache must evict. It has to stay below the high watermark even
+ * after the triggering write. Otherwise another pass would begin and cancel the grant for that write.
+ */
+export function fullBytesOf(capacity: number, writeBytes: number): number {
+  return Math.min(watermarks.low * capacity, watermarks.high * capacity - writeBytes);
+}
+
+/**
+ * Returns the size to which a full cache shrinks. This makes space for all waiting writers, which
+ * need `newGrantBytes`, plus a margin that delays the next eviction.
+ */
+export function evictionTargetOf(sizes: {
+  readonly capacity: number;
+  readonly writeBytes: number;
+  readonly newGrantBytes: number;
+}): number {
+  const [{ capacity, writeBytes, newGrantBytes }, { low, high }] = [sizes, watermarks];
+  const spareBytes = Math.min(newGrantBytes, (high - low) * capacity);
+  return Math.min(fullBytesOf(capacity, writeBytes), high * capacity - newGrantBytes - spareBytes);
+}
+
+/** What a pass leaves for the handle's `Inventory`, if it had to evict and its pool held all entries. */
+export interface PassResult {
+  readonly scan: EvictionScan;
+  /** The size of the remaining records from before the epoch. */
+  readonly keptBytes: number;
+  /** The value that the pass has computed for the `freed` counter. */
+  readonly freed: number;
 }
 
 export interface EvictionPlan {
@@ -102,7 +136,12 @@ export class EvictionPass {
     return succeeded;
   }
 
-  async run({ capacityOf, writeBytes = 0, hits = [], headers }: EvictionPlan): Promise<void> {
+  async run({
+    capacityOf,
+    writeBytes = 0,
+    hits = [],
+    headers,
+  }: EvictionPlan): Promise<PassResult | undefined> {
     const [space, { allocatedBytes }] = [this.#space, this.#usageCounters];
     const stopHeartbeat = this.#startHeartbeat();
     try {
@@ -116,29 +155,32 @@ export class EvictionPass {
       for await (const _ of this.#runScan(scan));
       this.#keptBytes += scan.bytes - allocatedBytes;
       const capacity = capacityOf(scan.bytes);
+      const liveBytes = this.#keptBytes - bytesOf(scan.garbage);
+      if (liveBytes <= fullBytesOf(capacity, writeBytes)) {
+        return void (await this.#shrink(scan, Infinity, 0));
+      }
       await this.#evict(scan, () => new EvictionScan(space, setup), { capacity, writeBytes });
+      if (scan.pool.droppedRank > 0) return undefined;
+      return { scan, keptBytes: this.#keptBytes, freed: this.#freed };
     } finally {
       await stopHeartbeat();
       await this.#saveProgress({ aliveAt: 0, keptBytes: Math.max(0, this.#keptBytes) });
     }
   }
 
-  /** Evicts records if the scan shows that the cache is full. */
+  get #freed(): number {
+    return this.#usageCounters.taken - Math.max(0, this.#keptBytes);
+  }
+
+  /** Evicts records, after the scan has shown that the cache is full. */
   async #evict(
     scan: EvictionScan,
     newScan: () => EvictionScan,
     sizes: { capacity: number; writeBytes: number },
   ): Promise<void> {
-    const [{ capacity, writeBytes }, { low, high }] = [sizes, watermarks];
-    // Stay below the high watermark even after the triggering write. Otherwise another pass would
-    // begin and cancel the grant for that write.
-    const fullBytes = Math.min(low * capacity, high * capacity - writeBytes);
-    const liveBytes = this.#keptBytes - bytesOf(scan.garbage);
-    if (liveBytes <= fullBytes) return void (await this.#shrink(scan, Infinity, 0));
-    // Also make space for the other waiting writers, plus a margin that delays the next pass.
+    const [{ capacity }, { high }] = [sizes, watermarks];
     const newGrantBytes = await this.#newGrantBytes();
-    const spareBytes = Math.min(newGrantBytes, (high - low) * capacity);
-    const targetBytes = Math.min(fullBytes, high * capacity - newGrantBytes - spareBytes);
+    const targetBytes = evictionTargetOf({ ...sizes, newGrantBytes });
     await this.#shrink(scan, targetBytes, scan.pool.droppedRank);
     if (this.#keptBytes <= targetBytes || scan.pool.droppedRank === 0) return;
     // During a flood of writes, a second scan would read many new records that only the next pass
@@ -181,7 +223,7 @@ export class EvictionPass {
    */
   async #shrink(scan: EvictionScan, targetBytes: number, rankMin: number): Promise<boolean> {
     const space = this.#space;
-    const isEntry = ({ key }: RecordRef): boolean => key[space.keys.prefix.length] === 'e';
+    const isEntry = ({ key }: RecordRef): boolean => space.keys.letterOf(key) === 'e';
     for (let hasDeleted = false; ; hasDeleted = true) {
       const garbage = scan.garbage.splice(0);
       const victims = await scan.victims(this.#keptBytes - bytesOf(garbage) - targetBytes, rankMin);
@@ -196,10 +238,7 @@ export class EvictionPass {
 
   /** Stores the new `freed`, which makes the space available to writers. */
   async #saveProgress(change?: Partial<EvictionState>): Promise<void> {
-    const [freed, evictions] = [
-      this.#usageCounters.taken - Math.max(0, this.#keptBytes),
-      this.#evictions,
-    ];
+    const [freed, evictions] = [this.#freed, this.#evictions];
     this.#evictions = 0;
     await this.#update((eviction) => ({
       freed: Math.max(eviction.freed, freed),

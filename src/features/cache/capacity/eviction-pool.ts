@@ -9,9 +9,12 @@
  * small.
  */
 import type { TagLink } from '../format/record.ts';
+import type { Aging } from './hash-tables.ts';
 import { bytesOf, type RecordRef } from './records.ts';
 
-export interface Candidate extends RecordRef {
+export interface Candidate extends RecordRef, Aging {
+  /** The expiry time of an entry, or 0. */
+  readonly expiresAt: number;
   readonly tags: readonly TagLink[] | undefined;
   /** The chunks of a large value, which are deleted together with its entry. */
   readonly chunks: readonly RecordRef[];
@@ -34,8 +37,12 @@ export class EvictionPool {
     this.#freeSlots = sizeMax;
   }
 
-  add(candidate: Candidate, age: number): void {
-    const rank = 1 + Math.round(ranksPerDoubling * Math.log2(1 + Math.max(0, age)));
+  /** Returns the kept candidates, in no particular order. */
+  candidates(): Candidate[] {
+    return this.#ranks.flatMap(({ kept }) => kept);
+  }
+
+  add(candidate: Candidate, rank: number = rankOf(candidate.age / candidate.divisor)): void {
     while (this.#ranks.length < rank) this.#ranks.push({ kept: [], bytes: 0 });
     this.#ranks[rank] ??= { kept: [], bytes: 0 };
     this.#ranks[rank].kept.push(candidate);
@@ -49,15 +56,25 @@ export class EvictionPool {
     }
   }
 
-  /** Removes and returns the oldest candidate, unless its rank is below `rankMin`. */
-  take(rankMin: number): Candidate | undefined {
-    for (; this.#highest >= rankMin; this.#highest -= 1) {
+  /**
+   * Removes and returns the oldest candidate, unless its rank is below `rankMin`. `revisions` is the
+   * time since the epoch, in which the candidates that were read have aged more slowly than the
+   * others. A candidate that is by now younger than a record written at the epoch is discarded.
+   */
+  take(rankMin: number, revisions = 0): Candidate | undefined {
+    while (this.#highest >= rankMin) {
       const rank = this.#ranks[this.#highest];
       const candidate = rank?.kept.shift();
-      if (!rank || !candidate) continue;
+      if (!rank || !candidate) {
+        this.#highest -= 1;
+        continue;
+      }
       rank.bytes -= candidate.bytes + bytesOf(candidate.chunks);
       this.#freeSlots += 1;
-      return candidate;
+      const age = (candidate.age + revisions) / candidate.divisor - revisions;
+      if (age < 0) continue;
+      if (rankOf(age) >= this.#highest) return candidate;
+      this.add(candidate, rankOf(age));
     }
     return undefined;
   }
@@ -68,4 +85,8 @@ export class EvictionPool {
     for (let left = bytes; left > 0 && rank > 0;) left -= this.#ranks[--rank]?.bytes ?? 0;
     return rank;
   }
+}
+
+function rankOf(age: number): number {
+  return 1 + Math.round(ranksPerDoubling * Math.log2(1 + Math.max(0, age)));
 }

@@ -24,18 +24,26 @@
  * transaction or a process exit freed it.
  */
 import { accessHashDigits, readBase36 } from '../format/keys.ts';
-import { headerBytes, isExpired, type Links, linksOf, payloadOf } from '../format/record.ts';
+import {
+  expiryOf,
+  headerBytes,
+  isExpired,
+  type Links,
+  linksOf,
+  payloadOf,
+} from '../format/record.ts';
 import type { CacheSpace } from '../format/space.ts';
 import { ChunkedValues, type UnlinkedValue } from './chunked-values.ts';
 import { type Candidate, EvictionPool } from './eviction-pool.ts';
-import { agingDivisors, RecentReads, Slots, TagReferences } from './hash-tables.ts';
+import { type Aging, agingDivisors, RecentReads, Slots, TagReferences } from './hash-tables.ts';
 import type { KnownHeaders } from './known-headers.ts';
 import {
   bytesOf,
   pagesOf,
   type RecordRef,
+  readTagTokens,
   type ScannedRecord,
-  splitIntoRequests,
+  type TagTokens,
 } from './records.ts';
 
 /** The fraction of the capacity that access reports may take. Older reports become garbage. */
@@ -45,6 +53,7 @@ const reportPaths = ['a', 'b'] as const;
 const entryAndTagPaths = ['e', '~'] as const;
 const none: readonly never[] = [];
 const noLinks: Links = {};
+const noEntry = { tags: undefined, expiresAt: 0 };
 
 export interface ScanSetup {
   readonly epoch: number;
@@ -55,8 +64,13 @@ export interface ScanSetup {
   readonly headers?: KnownHeaders | undefined;
 }
 
-/** By a tag's path, the token that the tag holds now, or `undefined` if it was invalidated. */
-type TagTokens = ReadonlyMap<string, unknown>;
+/** What has happened since a scan, for a caller that evicts its candidates later. */
+export interface SinceScan {
+  /** The number of revisions since the epoch. */
+  readonly revisions: number;
+  /** Whether a key was used, and must therefore not be evicted. */
+  readonly isSpared: (key: string) => boolean;
+}
 
 export class EvictionScan {
   /**
@@ -109,20 +123,22 @@ export class EvictionScan {
    * down to `rankMin` (a higher rank is older). The result includes their chunks and, once the scan
    * is complete, the tags that they leave unused.
    */
-  async victims(bytes: number, rankMin: number): Promise<RecordRef[]> {
+  async victims(bytes: number, rankMin: number, since?: SinceScan): Promise<RecordRef[]> {
     const space = this.#space;
     const victims: RecordRef[] = [];
     const unusedTagKeys: string[] = [];
     let bytesLeft = bytes;
     while (bytesLeft > 0 && victims.length + unusedTagKeys.length < space.limits.pageRecords) {
-      const victim = this.pool.take(rankMin);
+      const victim = this.pool.take(rankMin, since?.revisions);
       if (victim === undefined) break;
+      if (since?.isSpared(victim.key)) continue;
       victims.push(victim, ...victim.chunks);
       bytesLeft -= victim.bytes + bytesOf(victim.chunks);
       for (const [path, token] of victim.tags ?? none) {
         this.#tagReferences.remove(path);
         if (!this.#isComplete || this.#tagReferences.isUsed(path)) continue;
         const key = space.keys.prefix + path;
+        if (since?.isSpared(key)) continue;
         unusedTagKeys.push(key);
         bytesLeft -= space.costOf(key, token) + headerBytes;
       }
@@ -153,7 +169,8 @@ export class EvictionScan {
     let shareLeft = reportsShare * this.#setup.capacity;
     for (const report of reports.sort((one, other) => other.revision - one.revision)) {
       // A report ages as slowly as any entry that it lists, so that it is not evicted before them.
-      if (shareLeft > 0) this.#addCandidate(report, this.#ageOf(report) / agingDivisors.often);
+      if (shareLeft > 0)
+        this.#addCandidate(report, { age: this.#ageOf(report), divisor: agingDivisors.often });
       else this.garbage.push(report);
       shareLeft -= report.bytes;
     }
@@ -161,7 +178,9 @@ export class EvictionScan {
 
   async *#scanPage(page: readonly ScannedRecord[], chunked: ChunkedValues): AsyncGenerator<void> {
     const pageLinks = page.map((one) => (this.#is('e', one) ? linksOf(one.record) : noLinks));
-    const tagTokens = await this.#readTagTokens(pageLinks);
+    const tagPaths = new Set<string>();
+    for (const { tags = none } of pageLinks) for (const [path] of tags) tagPaths.add(path);
+    const tagTokens = await readTagTokens(this.#space, [...tagPaths]);
     for (let at = 0; at < page.length; at += 1) {
       const one = page[at] as ScannedRecord;
       const links = pageLinks[at] as Links;
@@ -176,14 +195,14 @@ export class EvictionScan {
   }
 
   /** Adds an entry or a load lock, which occupies an entry's key while its value is being loaded. */
-  #addValidEntry(entry: RecordRef, { tags, claim }: Links, chunks: readonly RecordRef[]): void {
+  #addValidEntry(entry: ScannedRecord, { tags, claim }: Links, chunks: readonly RecordRef[]): void {
     for (const [path] of tags ?? none) this.#tagReferences.add(path);
     if (!this.#isBeforeEpoch(entry)) return;
     // A load lock is evicted last, because its load is still running.
-    const age = claim
-      ? 0
-      : this.#reads.effectiveAge(this.#space.keys.accessHash(entry.key), this.#ageOf(entry));
-    this.#addCandidate(entry, age, chunks, tags);
+    const aging = claim
+      ? { age: 0, divisor: Infinity }
+      : this.#reads.agingOf(this.#space.keys.accessHash(entry.key), this.#ageOf(entry));
+    this.#addCandidate(entry, aging, chunks, { tags, expiresAt: expiryOf(entry.record) });
   }
 
   #addInvalidEntry(entry: RecordRef, chunks: readonly RecordRef[]): void {
@@ -195,37 +214,25 @@ export class EvictionScan {
     const isUsed = this.#tagReferences.isUsed(this.#space.keys.pathOf(tag.key));
     // A writer may be about to reuse an unused tag, so it stays while there is space. No other
     // record can be as old as twice the epoch, so it is then the first to be evicted.
-    if (!isUsed && this.#isBeforeEpoch(tag)) this.#addCandidate(tag, 2 * this.#setup.epoch);
+    if (!isUsed && this.#isBeforeEpoch(tag))
+      this.#addCandidate(tag, { age: 2 * this.#setup.epoch, divisor: 1 });
   }
 
   #addUnlinkedValue({ isPinned, records }: UnlinkedValue): void {
     this.bytes += bytesOf(records);
     const [first, ...others] = records;
-    if (first && isPinned) this.#addCandidate(first, this.#ageOf(first), others);
+    if (first && isPinned)
+      this.#addCandidate(first, { age: this.#ageOf(first), divisor: 1 }, others);
     else this.garbage.push(...records);
   }
 
   #addCandidate(
     { key, revision, bytes }: RecordRef,
-    age: number,
+    { age, divisor }: Aging,
     chunks: readonly RecordRef[] = none,
-    tags?: Candidate['tags'],
+    { tags, expiresAt }: Pick<Candidate, 'tags' | 'expiresAt'> = noEntry,
   ): void {
-    this.pool.add({ key, revision, bytes, chunks, tags }, age);
-  }
-
-  async #readTagTokens(pageLinks: readonly Links[]): Promise<TagTokens> {
-    const space = this.#space;
-    const keyOf = (path: string): string => space.keys.prefix + path;
-    const tokens = new Map<string, unknown>();
-    for (const { tags = none } of pageLinks) for (const [path] of tags) tokens.set(path, undefined);
-    for (const paths of splitIntoRequests(space, [...tokens.keys()], keyOf)) {
-      const records = await space.readRecords(paths.map(keyOf));
-      for (const [at, path] of paths.entries()) {
-        tokens.set(path, records[at] && payloadOf(records[at]));
-      }
-    }
-    return tokens;
+    this.pool.add({ key, revision, bytes, chunks, tags, expiresAt, age, divisor });
   }
 
   #isBeforeEpoch({ revision }: RecordRef): boolean {
@@ -238,7 +245,7 @@ export class EvictionScan {
 
   /** Tests the first letter of a record's path: `e` for an entry or load lock, `t` for a tag. */
   #is(letter: 'e' | 't', { key }: RecordRef): boolean {
-    return key[this.#space.keys.prefix.length] === letter;
+    return this.#space.keys.letterOf(key) === letter;
   }
 }
 

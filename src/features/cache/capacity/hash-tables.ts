@@ -40,6 +40,12 @@ export class Slots {
  */
 export const agingDivisors = { once: 2.5, often: 3 } as const;
 
+/** A record ranks for eviction by `age / divisor`. `age` is counted at the epoch of the scan. */
+export interface Aging {
+  readonly age: number;
+  readonly divisor: number;
+}
+
 const largestUint32 = 2 ** 32 - 1;
 
 /** When the entries were last read. An _age_ is a number of store revisions. */
@@ -63,13 +69,13 @@ export class RecentReads {
     this.#counts[slot] = isFirst ? 1 : 2;
   }
 
-  /** Returns the age by which to rank an entry for eviction, given the age of its last write. */
-  effectiveAge(keyHash: number, writeAge: number): number {
+  /** Returns how to rank an entry for eviction, given the age of its last write. */
+  agingOf(keyHash: number, writeAge: number): Aging {
     const slot = this.#slots.of(keyHash);
     const count = this.#counts[slot];
-    if (count === 0) return writeAge;
+    if (count === 0) return { age: writeAge, divisor: 1 };
     const divisor = count === 1 ? agingDivisors.once : agingDivisors.often;
-    return Math.min(writeAge, this.#ages[slot] as number) / divisor;
+    return { age: Math.min(writeAge, this.#ages[slot] as number), divisor };
   }
 }
 

@@ -7,7 +7,7 @@
 
 import { isRaftError } from '../../../base/errors.ts';
 import { entryPages, type Store, type StoreEntry } from '../../../for-features.ts';
-import type { StoredRecord } from '../format/record.ts';
+import { payloadOf, type StoredRecord } from '../format/record.ts';
 import { type CacheSpace, requestBytesOf } from '../format/space.ts';
 
 /** What eviction needs to know to delete a record and account for the freed space. */
@@ -121,6 +121,21 @@ export async function deleteUnchanged(
       left = left.filter((item) => !changed.has(item));
     }
   }
+}
+
+/** By a tag's path, the token that the tag holds now, or `undefined` if it was invalidated. */
+export type TagTokens = ReadonlyMap<string, unknown>;
+
+export async function readTagTokens(space: CacheSpace, all: readonly string[]): Promise<TagTokens> {
+  const keyOf = (path: string): string => space.keys.prefix + path;
+  const tokens = new Map<string, unknown>();
+  for (const paths of splitIntoRequests(space, all, keyOf)) {
+    const records = await space.readRecords(paths.map(keyOf));
+    for (const [at, path] of paths.entries()) {
+      tokens.set(path, records[at] && payloadOf(records[at]));
+    }
+  }
+  return tokens;
 }
 
 /** Splits a list into parts whose keys each fit in one request. */

@@ -12,10 +12,14 @@
  * for another handle's pass to raise `freed`. Each pass begins a new _epoch_, which cancels all
  * unused grants, including those of dead processes. Every commit that uses a grant must therefore
  * check its epoch.
+ *
+ * While the handle is the cache's only writer, one pass serves for many evictions: the `Inventory`
+ * plans them, and each is carried by the commit that needs the space.
  */
 
 import { isRaftError } from '../../../base/errors.ts';
-import type { ExpiryOptions } from '../../../for-features.ts';
+import { withResolvers } from '../../../base/runtime/promises.ts';
+import type { AtomicResult, ExpiryOptions } from '../../../for-features.ts';
 import { type Usage, usageOf } from '../../../for-features.ts';
 import { nowMs } from '../../shared/ambient.ts';
 import { checkConflicts, pause } from '../backoff.ts';
@@ -30,6 +34,7 @@ import {
   isEvictionRunning,
   watermarks,
 } from './eviction-pass.ts';
+import { type Eviction, Inventory, type WrittenRecord } from './inventory.ts';
 import { KnownHeaders } from './known-headers.ts';
 import type { SizeLimit } from './size-limit.ts';
 import { cacheShareOf } from './store-share.ts';
@@ -43,6 +48,29 @@ export interface SpaceAllocatorParts {
   readonly hits: ReadonlySet<string>;
   readonly onUsageCounters: (usageCounters: UsageCounters) => void;
   readonly onError: (error: unknown) => void;
+}
+
+/** A commit that needs space. */
+export interface SpaceRequest {
+  readonly neededBytes: number;
+  /** The space that the commit actually uses, once it is built. */
+  readonly spentBytes: number;
+  /** The keys of the tags that the commit links to. */
+  readonly tagKeys: Iterable<string>;
+  /** Whether the commit uses a key. */
+  has(key: string): boolean;
+  /** Adds an eviction to the commit. Returns false if the two do not fit in one request. */
+  carry(eviction: Eviction): boolean;
+  /** Returns the entries and the new tags that the commit has stored. */
+  written(): WrittenRecord[];
+}
+
+/** The space for one commit. Dispose of it when the commit has ended, whatever its outcome. */
+export interface Reservation extends Disposable {
+  /** The epoch that the commit must check. */
+  readonly epoch: number;
+  /** Accounts for the commit's result. The bytes that it did not use return to the grant. */
+  readonly settle: (result: Pick<AtomicResult, 'succeeded' | 'revision'>) => void;
 }
 
 /**
@@ -82,7 +110,14 @@ export class SpaceAllocator {
   #spentBytes = 0;
   #refilling: Promise<boolean> | undefined;
   #evicting: Promise<void> | undefined;
-  #commitInFlight: Promise<unknown> | undefined;
+  /**
+   * The ends of the open reservations. The handle's other writer waits for them before it evicts,
+   * because a new epoch would make their commits fail, and the inventory has to know what they wrote.
+   */
+  readonly #reservations = new Set<Promise<void>>();
+  #inventory: Inventory | undefined;
+  /** Set from when the inventory measures until its eviction ends. No other write gets space then. */
+  #exclusive: PromiseWithResolvers<void> | undefined;
 
   constructor(parts: SpaceAllocatorParts) {
     this.#parts = parts;
@@ -92,7 +127,7 @@ export class SpaceAllocator {
 
   /** Whether the current grant covers `bytes`, so that `reserve` needs no request to the store. */
   hasReserved(bytes: number): boolean {
-    return this.#grant.bytes >= bytes;
+    return bytes <= (this.#exclusive ? 0 : this.#grant.bytes);
   }
 
   /** Whether a write of `bytes` is too large. The maximum is about half the capacity. */
@@ -102,38 +137,37 @@ export class SpaceAllocator {
   }
 
   /**
-   * Reserves `bytes` for a commit, waiting for eviction if necessary, and resolves to the epoch
-   * that the commit must check. Resolves to `undefined` if `bytes` or `entryBytes`, the size of the
-   * whole entry being written, is too large for the cache.
+   * Reserves space for a commit, waiting for eviction if necessary. Resolves to `undefined` if the
+   * commit or `entryBytes`, the size of the whole entry being written, is too large for the cache.
    */
-  async reserve(bytes: number, entryBytes: number): Promise<number | undefined> {
+  async reserve(request: SpaceRequest, entryBytes: number): Promise<Reservation | undefined> {
+    const bytes = request.neededBytes;
     while (!this.hasReserved(bytes)) {
-      if (this.#refilling) await this.#refilling;
-      else {
+      const [inventory, running] = [this.#inventory, this.#exclusive?.promise ?? this.#refilling];
+      if (running) await running;
+      else if (inventory?.isDue(this.#grantBytesFor(bytes, this.capacity), this.capacity)) {
+        this.#exclusive = withResolvers();
+        let eviction: Eviction | undefined;
+        try {
+          eviction = await this.#evictFromInventory(inventory, request, entryBytes);
+        } finally {
+          if (!eviction) this.#endExclusive();
+        }
+        if (eviction) return this.#reservationOf(request, inventory.epoch, eviction);
+      } else {
         this.#refilling = this.#refill(bytes, entryBytes).finally(() => {
           this.#refilling = undefined;
         });
         if (!(await this.#refilling)) return undefined;
       }
     }
-    this.#grant.bytes -= bytes;
-    this.#spentBytes += bytes;
-    return this.#grant.epoch;
+    this.#spend(bytes);
+    return this.#reservationOf(request, this.#grant.epoch);
   }
 
-  /**
-   * Registers a commit in flight. The handle's other writer waits for it before starting an
-   * eviction pass, because the new epoch would make the commit fail.
-   */
-  trackCommit(commit: Promise<unknown>): void {
-    this.#commitInFlight = commit.catch(() => undefined);
-  }
-
-  /**
-   * Returns the bytes that a commit did not use to the grant, if that is still of the same epoch.
-   */
-  refund(epoch: number, bytes: number): void {
-    if (epoch === this.#grant.epoch) this.#grant.bytes += bytes;
+  /** Keeps sparing the keys that have moved from the unreported hits to an access report. */
+  onHitsReported(keys: readonly string[]): void {
+    this.#inventory?.onUsed(keys);
   }
 
   onEpochEnded(epoch: number): void {
@@ -155,10 +189,13 @@ export class SpaceAllocator {
     const spareMax = watermarks.urgent * this.#capacityIn(snapshot);
     if (kind !== 'whole' || allocatedBytes + bytes > spareMax) return false;
     const write = () => space.store.atomic().check({ key: space.keys.epoch, revision: epoch });
+    // An increment would make the handle's own eviction fail.
+    while (this.#exclusive) await this.#exclusive.promise;
     if (epoch === this.#grant.epoch && this.hasReserved(bytes)) this.#grant.bytes -= bytes;
     else {
       // Check the epoch, because a plain `increment` would recreate the counter after a `clear`.
-      await write().increment(space.keys.taken, bytes).commit();
+      const { succeeded } = await write().increment(space.keys.taken, bytes).commit();
+      if (succeeded && epoch === this.#inventory?.epoch) this.#inventory.onReserved(bytes);
       if ((await UsageCounters.read(space)).taken - eviction.freed > spareMax) return false;
     }
     return (await write().set(key, space.toValue(record), expiry).commit()).succeeded;
@@ -203,6 +240,80 @@ export class SpaceAllocator {
     await this.#evicting?.catch(() => undefined);
   }
 
+  /** If the commit carries an `eviction`, its space exists only once it has succeeded. */
+  #reservationOf(request: SpaceRequest, epoch: number, eviction?: Eviction): Reservation {
+    const { neededBytes } = request;
+    const { promise, resolve } = withResolvers();
+    if (neededBytes > 0) this.#reservations.add(promise);
+    let isSettled = false;
+    return {
+      epoch,
+      settle: ({ succeeded, revision }) => {
+        isSettled = true;
+        if (eviction) {
+          if (!succeeded) return;
+          this.#onEvicted(eviction, epoch);
+          this.#spend(neededBytes);
+        }
+        const unusedBytes = neededBytes - (succeeded ? request.spentBytes : 0);
+        if (epoch === this.#grant.epoch) this.#grant.bytes += unusedBytes;
+        if (!succeeded || epoch !== this.#inventory?.epoch) return;
+        this.#inventory.onUsed(request.tagKeys);
+        this.#inventory.onWritten(request.written(), revision);
+      },
+      [Symbol.dispose]: () => {
+        // The inventory cannot know whether a commit that threw was applied.
+        if (!isSettled && epoch === this.#inventory?.epoch) this.#inventory = undefined;
+        if (eviction) this.#endExclusive();
+        this.#reservations.delete(promise);
+        resolve();
+      },
+    };
+  }
+
+  /**
+   * Has the inventory plan an eviction, and resolves to it if the request carries it. An eviction that
+   * is too large for that is committed here. If the inventory cannot plan one, it is discarded.
+   */
+  async #evictFromInventory(
+    inventory: Inventory,
+    request: SpaceRequest,
+    entryBytes: number,
+  ): Promise<Eviction | undefined> {
+    const { hits } = this.#parts;
+    await Promise.all(this.#reservations);
+    const [snapshot, liveBytes] = await Promise.all([this.#readSnapshot(), inventory.measure()]);
+    const [{ usageCounters }, capacity] = [snapshot, this.#capacityIn(snapshot)];
+    const writeBytes = request.neededBytes;
+    const canPlan =
+      inventory === this.#inventory &&
+      !this.#needsStateUpdate(usageCounters) &&
+      !this.isTooLarge(Math.max(writeBytes, entryBytes), capacity);
+    const isInUse = (key: string): boolean => request.has(key) || hits.has(key);
+    const eviction =
+      canPlan &&
+      (await inventory.plan({ usageCounters, capacity, writeBytes, liveBytes, isInUse }));
+    if (!eviction) this.#inventory = undefined;
+    else if (request.carry(eviction)) return eviction;
+    else if (await eviction.commit()) this.#onEvicted(eviction, inventory.epoch);
+    return undefined;
+  }
+
+  #onEvicted(eviction: Eviction, epoch: number): void {
+    eviction.onCommitted();
+    this.#addToGrant(epoch, eviction.grantBytes);
+  }
+
+  #endExclusive(): void {
+    this.#exclusive?.resolve();
+    this.#exclusive = undefined;
+  }
+
+  #spend(bytes: number): void {
+    this.#grant.bytes -= bytes;
+    this.#spentBytes += bytes;
+  }
+
   /**
    * Adds at least `bytes` to the grant, starting an eviction pass if one is due. Resolves to false
    * if the write is too large for the cache.
@@ -221,6 +332,7 @@ export class SpaceAllocator {
         snapshot = await this.#readSnapshot();
       }
       const { usageCounters } = snapshot;
+      if (!this.#inventory?.matches(usageCounters)) this.#inventory = undefined;
       const capacity = this.#capacityIn(snapshot);
       if (this.isTooLarge(Math.max(bytes, entryBytes), capacity)) return false;
       // If the last pass left enough space, other writers simply got it first. Don't count that
@@ -232,7 +344,7 @@ export class SpaceAllocator {
       const eviction = new EvictionPass(space, usageCounters);
       const canBeginEviction = this.#canBeginEviction(usageCounters, outcome);
       outcome = undefined;
-      const threshold = evictionThresholdOf(usageCounters, capacity);
+      const threshold = evictionThresholdOf(usageCounters.eviction, capacity);
       if (canBeginEviction && usageCounters.allocatedBytes + wanted > threshold) {
         // Other writers are already waiting. Let one of them begin the pass, which gives it the
         // first grant.
@@ -240,12 +352,17 @@ export class SpaceAllocator {
           await pause(pollMsMax);
           continue;
         }
-        await this.#commitInFlight;
+        await Promise.all(this.#reservations);
         if (!(await eviction.begin())) continue;
+        this.#inventory = new Inventory(space, {
+          epoch: eviction.epoch,
+          taken: usageCounters.taken,
+        });
       }
 
       const epoch = eviction.epoch || usageCounters.epoch;
       const end = await space.store.increment(space.keys.taken, wanted);
+      this.#inventory?.onReserved(wanted);
       if (eviction.epoch > 0) this.#runEviction(eviction, snapshot, bytes);
       const isCovered = end - usageCounters.eviction.freed <= capacity;
       outcome = isCovered ? 'granted' : await this.#waitForSpace(epoch, end - capacity);
@@ -316,6 +433,11 @@ export class SpaceAllocator {
     const capacityOf = (bytes: number): number => this.#capacityIn(snapshot, bytes);
     this.#evicting = eviction
       .run({ capacityOf, writeBytes, hits, headers: this.#headers })
+      .then((result) => {
+        if (result && eviction.epoch === this.#inventory?.epoch)
+          this.#inventory.onPassFinished(result);
+        else this.#inventory = undefined;
+      })
       .finally(() => {
         this.#evicting = undefined;
       });

@@ -73,6 +73,11 @@ export class CacheKeys {
     return (shortHashOf(key, this.prefix.length, this.#prefixHash) >>> 0) % 60_466_176;
   }
 
+  /** Returns the first letter of a key's path, which tells its kind: `e` for an entry, and so on. */
+  letterOf(key: string): string | undefined {
+    return key[this.prefix.length];
+  }
+
   /** Strips the cache's prefix from a key. Records refer to tags in this form. */
   pathOf(key: string): string {
     return key.slice(this.prefix.length);

@@ -78,8 +78,13 @@ export function recordOf({ kind, expiresAt, links, payload }: RecordContent): St
  * etcd may still return them if balsa 0.7.0 or earlier wrote them.
  */
 export function isExpired(record: StoredRecord): boolean {
-  const expiresAt = readBase36(textOf(record), pageDigits, timeDigits);
+  const expiresAt = expiryOf(record);
   return expiresAt > 0 && expiresAt <= nowMs();
+}
+
+/** Returns the record's expiry time in ms since 1970, or 0 if it never expires. */
+export function expiryOf(record: StoredRecord): number {
+  return readBase36(textOf(record), pageDigits, timeDigits);
 }
 
 export function kindOf(record: StoredRecord): RecordKind {

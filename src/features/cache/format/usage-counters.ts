@@ -9,7 +9,8 @@
  *
  * A writer reserves a block of bytes (a _grant_) by incrementing `taken`. An eviction pass reclaims
  * space. It first begins a new _epoch_, which cancels all unused grants, including those of dead
- * processes. It then deletes entries and raises `freed`.
+ * processes. It then deletes entries and raises `freed`. So does the only writer of a cache between
+ * passes (`capacity/inventory.ts`).
  *
  * Invariant: the cache's records plus the unused grants of this epoch take at most `taken - freed`
  * bytes.
@@ -17,7 +18,7 @@
  * All values except `state` have a fixed length, so a full store still accepts an eviction pass's
  * updates.
  */
-import type { Atomic, Store, StoreEntry } from '../../../for-features.ts';
+import type { Atomic, Store, StoreEntry, Value } from '../../../for-features.ts';
 import { readBase36, toBase36 } from './keys.ts';
 import type { CacheSpace } from './space.ts';
 
@@ -124,7 +125,7 @@ export class UsageCounters {
       this.kind === 'whole'
         ? space.store.atomic()
         : this.withEviction({ freed: initialTaken - this.state.bytes })
-            .set(space.keys.taken, space.isRaw ? space.toValue(`${initialTaken}`) : initialTaken)
+            .set(space.keys.taken, takenValueOf(space, initialTaken))
             .set(space.keys.epoch, space.toValue(''));
     return this.#replace(write, space.keys.state, stateFields.map((name) => state[name]).join());
   }
@@ -138,6 +139,20 @@ export class UsageCounters {
     return this.#replace(write, this.#space.keys.eviction, texts.join(''));
   }
 
+  /** Makes a write fail if anybody has reserved space or begun an epoch since this snapshot. */
+  withoutNewGrants(write: Atomic): Atomic {
+    const { epoch, taken } = this.#space.keys;
+    return write
+      .check({ key: epoch, revision: this.epoch })
+      .check({ key: taken, revision: this.revisionOf(taken) });
+  }
+
+  /** Adds a new value of `taken` to a write, on the condition of `withoutNewGrants`. */
+  withTaken(taken: number, write: Atomic): Atomic {
+    const space = this.#space;
+    return this.withoutNewGrants(write).set(space.keys.taken, takenValueOf(space, taken));
+  }
+
   #replace(write: Atomic, key: string, text: string): Atomic {
     return write.check({ key, revision: this.revisionOf(key) }).set(key, this.#space.toValue(text));
   }
@@ -146,6 +161,11 @@ export class UsageCounters {
 /** Returns the space that the four keys themselves take in the store. */
 export function usageCountersBytes(space: CacheSpace): number {
   return 4 * space.costOf(space.keys.eviction, '') + valueBytes;
+}
+
+/** Encodes the counter as the store's `increment` does. */
+function takenValueOf(space: CacheSpace, taken: number): Value {
+  return space.isRaw ? space.toValue(`${taken}`) : taken;
 }
 
 function named<N extends string>(names: readonly N[], read: (at: number) => number) {

@@ -11,15 +11,18 @@
  *    that a condition or tag depended on.
  *
  * A commit that uses reserved space also checks the cache's _epoch_. Each eviction pass begins a
- * new epoch, which cancels earlier reservations.
+ * new epoch, which cancels earlier reservations. A commit may also carry the `Eviction` that frees
+ * the space for it.
  */
 import assert from 'node:assert';
 import type { Atomic } from '../../../for-features.ts';
 import { isEvictionRunning } from '../capacity/eviction-pass.ts';
+import type { Eviction, WrittenRecord } from '../capacity/inventory.ts';
+import type { SpaceRequest } from '../capacity/space-allocator.ts';
 import { payloadOf, recordOf, type StoredRecord } from '../format/record.ts';
 import { type CacheSpace, requestBytesOf } from '../format/space.ts';
 import { UsageCounters } from '../format/usage-counters.ts';
-import type { Step } from './steps.ts';
+import { removeStep, type Step } from './steps.ts';
 
 /** The steps of one cache call, with its progress and results. */
 export interface Task {
@@ -51,18 +54,20 @@ interface KeyState {
  * The steps of one commit. Its size is limited by the store and to an eighth of the cache's
  * capacity, which only the first task may exceed.
  */
-export class Batch<T extends Task> {
+export class Batch<T extends Task> implements SpaceRequest {
   /** Maps each task to the number of its steps that will be done once this batch commits. */
   readonly tasks: Map<T, number> = new Map();
   /** The space to reserve for the batch: an upper bound on the size of its records. */
   neededBytes = 0;
   /** The space that the commit actually uses. Set by `write`. */
   spentBytes = 0;
+  readonly tagKeys: Set<string> = new Set();
   readonly #space: CacheSpace;
   readonly #bytesMax: number;
   readonly #slots = new Map<string, KeyState>();
-  readonly #tags = new Set<string>();
   #requestBytes = 0;
+  /** The eviction that the commit carries, which frees the space for it. */
+  #eviction: Eviction | undefined;
 
   constructor(space: CacheSpace, capacity: number) {
     this.#space = space;
@@ -86,10 +91,21 @@ export class Batch<T extends Task> {
       const slot = this.#slotOf(step.key);
       // Revision 0 is a placeholder, which makes `read` fetch the key's revision too.
       if (step.condition) slot.revision = 0;
-      if (step.kind === 'tag') this.#tags.add(step.key);
+      if (step.kind === 'tag') this.tagKeys.add(step.key);
       this.tasks.set(task, task.done + at + 1);
     }
     return true;
+  }
+
+  has(key: string): boolean {
+    return this.#slots.has(key);
+  }
+
+  carry(eviction: Eviction): boolean {
+    const { keys } = this.#space;
+    const all = [keys.epoch, keys.taken, keys.eviction, ...eviction.victims.map(({ key }) => key)];
+    if (this.#fits(all.map((key) => removeStep(key)))) this.#eviction = eviction;
+    return this.#eviction !== undefined;
   }
 
   /** Reads the current record of every key in the batch. Resolves to the current epoch. */
@@ -99,7 +115,7 @@ export class Batch<T extends Task> {
     const plain = slots.filter(({ revision }) => revision === undefined);
     const versioned = slots.filter(({ revision }) => revision !== undefined);
     const [head, records, entries] = await Promise.all([
-      this.#tags.size > 0 ? UsageCounters.read(space) : space.readVersioned(space.keys.epoch),
+      this.tagKeys.size > 0 ? UsageCounters.read(space) : space.readVersioned(space.keys.epoch),
       space.readRecords(plain.map(({ key }) => key)),
       Promise.all(versioned.map(({ key }) => space.store.entry(key))),
     ]);
@@ -112,7 +128,7 @@ export class Batch<T extends Task> {
     });
     if (!(head instanceof UsageCounters)) return head.revision;
     if (isEvictionRunning(head))
-      await Promise.all([...this.#tags].map((key) => this.#readTag(key, head)));
+      await Promise.all([...this.tagKeys].map((key) => this.#readTag(key, head)));
     return head.epoch;
   }
 
@@ -142,7 +158,16 @@ export class Batch<T extends Task> {
       else write.set(key, space.toValue(record as StoredRecord), step.expiry);
     }
     if (this.spentBytes > 0) write?.check({ key: space.keys.epoch, revision: epoch });
-    return write;
+    return this.#eviction?.addTo(write ?? space.store.atomic()) ?? write;
+  }
+
+  written(): WrittenRecord[] {
+    const written: WrittenRecord[] = [];
+    for (const { key, record, write, needsRewrite } of this.#slots.values()) {
+      if (!record || !write || needsRewrite || this.#space.keys.letterOf(key) === 'c') continue;
+      written.push({ key, record, bytes: write.bytes });
+    }
+    return written;
   }
 
   #slotOf(key: string): KeyState {

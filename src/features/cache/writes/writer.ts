@@ -20,7 +20,7 @@ import { isRaftError } from '../../../base/errors.ts';
 import { allSettled } from '../../../base/runtime/promises.ts';
 import { failureOf } from '../../../for-features.ts';
 import { backOff, overloadedError } from '../backoff.ts';
-import type { SpaceAllocator } from '../capacity/space-allocator.ts';
+import type { Reservation, SpaceAllocator } from '../capacity/space-allocator.ts';
 import { linksOf } from '../format/record.ts';
 import type { CacheSpace } from '../format/space.ts';
 import { Batch, type Task } from './batch.ts';
@@ -183,21 +183,19 @@ export class Writer {
       first.isTooLarge ? 0 : first.bytes,
       allocator.hasReserved(neededBytes),
     ];
-    const reserving = allocator.reserve(neededBytes, entryBytes);
+    const reserving = allocator.reserve(batch, entryBytes);
     if (!hasCapacity) await this.#commitRemovalsWhileWaiting(reserving, batch);
-    const epoch = await reserving;
-    if (epoch === undefined) {
+    using reservation = await reserving;
+    if (reservation === undefined) {
       // Either the first entry is too large, or the capacity has shrunk and the next batch will be
       // smaller.
       if (allocator.isTooLarge(entryBytes)) convertToRemoval(first);
       return 'no room';
     }
-    const sending = this.#send(batch, epoch);
-    if (neededBytes > 0) allocator.trackCommit(sending);
-    return await sending;
+    return await this.#send(batch, reservation);
   }
 
-  async #send(batch: Batch<Call>, epoch: number): Promise<'done' | 'conflict'> {
+  async #send(batch: Batch<Call>, { epoch, settle }: Reservation): Promise<'done' | 'conflict'> {
     const [allocator, { neededBytes, tasks }] = [this.#allocator, batch];
     if ((await batch.read()) !== epoch && neededBytes > 0) {
       allocator.onEpochEnded(epoch);
@@ -205,9 +203,9 @@ export class Writer {
     }
     const write = batch.write(epoch);
     this.#enter('committing');
-    const succeeded = write === undefined || (await write.commit()).succeeded;
-    allocator.refund(epoch, neededBytes - (succeeded ? batch.spentBytes : 0));
-    if (!succeeded) return 'conflict';
+    const result = (await write?.commit()) ?? { succeeded: true, revision: 0 };
+    settle(result);
+    if (!result.succeeded) return 'conflict';
     for (const [call, done] of tasks) {
       call.done = done;
       if (!call.hasFailedCondition && done < call.steps.length) continue;

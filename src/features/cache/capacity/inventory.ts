@@ -1,0 +1,286 @@
+/**
+ * Lets the only writer of a full cache evict entries without scanning the cache again.
+ *
+ * An eviction pass leaves its handle with the remaining entries, ordered by age. The handle's
+ * _inventory_ adds everything that the handle has written since the pass began. When space runs out,
+ * the inventory measures the cache in place of a scan, by checking what else can have changed:
+ *
+ * | Change                | Detected by            | Consequence                              |
+ * | --------------------- | ---------------------- | ---------------------------------------- |
+ * | Another handle wrote  | The usage counters     | The inventory ends                       |
+ * | A tag was invalidated | The tokens of the tags | The inventory ends                       |
+ * | Entries have expired  | Their expiry times     | Their sizes are subtracted               |
+ * | Entries were deleted  | The number of entries  | The largest size is subtracted for each  |
+ *
+ * The result is a lower bound on the live bytes. If a pass would evict at that size, the inventory
+ * plans the same `Eviction`. Otherwise it ends, and the next pass measures the cache exactly.
+ *
+ * The size limit does not depend on this measurement. An eviction raises `freed` only by records
+ * that the counters still include and that are gone once it commits.
+ */
+import type { Atomic } from '../../../for-features.ts';
+import { nowMs } from '../../shared/ambient.ts';
+import { expiryOf, linksOf, type StoredRecord, type TagLink } from '../format/record.ts';
+import type { CacheSpace } from '../format/space.ts';
+import type { UsageCounters } from '../format/usage-counters.ts';
+import {
+  evictionTargetOf,
+  evictionThresholdOf,
+  fullBytesOf,
+  type PassResult,
+  watermarks,
+} from './eviction-pass.ts';
+import type { Candidate } from './eviction-pool.ts';
+import { bytesOf, type RecordRef, readTagTokens, splitIntoRequests } from './records.ts';
+
+/** A record that a commit has stored. `bytes` is the space that was reserved for it. */
+export interface WrittenRecord {
+  readonly key: string;
+  readonly record: StoredRecord;
+  readonly bytes: number;
+}
+
+/**
+ * The deletes and the counter updates with which a handle frees space and reserves it again. They
+ * fail if another handle has reserved space. Nobody can rewrite a victim or link to a tag without
+ * doing so, which is why the victims need no revision checks of their own.
+ */
+export interface Eviction {
+  readonly victims: readonly RecordRef[];
+  /** The space that the handle may use once the eviction has committed. */
+  readonly grantBytes: number;
+  /** Adds the whole eviction to a write. */
+  readonly addTo: (write: Atomic) => Atomic;
+  /** Commits the eviction on its own, in several requests. Resolves to whether all succeeded. */
+  readonly commit: () => Promise<boolean>;
+  readonly onCommitted: () => void;
+}
+
+/** What the handle found when it ran out of space. */
+export interface Shortage {
+  readonly usageCounters: UsageCounters;
+  readonly capacity: number;
+  /** The size of the commit that needs space. */
+  readonly writeBytes: number;
+  /** The result of `Inventory.measure`. */
+  readonly liveBytes: number;
+  /** Whether the commit uses the key, or the handle has an unreported hit on it. */
+  readonly isInUse: (key: string) => boolean;
+}
+
+interface KnownRecord {
+  readonly revision: number;
+  readonly bytes: number;
+  readonly chunkBytes: number;
+  readonly expiresAt: number;
+}
+
+/** What one handle knows about the cache during the epoch of its own eviction pass. */
+export class Inventory {
+  readonly epoch: number;
+  readonly #space: CacheSpace;
+  /** Set while the inventory can plan an eviction: after the pass, and unless one is outstanding. */
+  #pass: PassResult | undefined;
+  #hasEnded = false;
+  #hasCandidates = false;
+  /** The values that the shared counters have unless another handle has changed them. */
+  #taken: number;
+  #freed = 0;
+  /** By key, the entries that the pass left, and the entries and tags written since it began. */
+  readonly #records = new Map<string, KnownRecord>();
+  /** By path, the token that those entries expect of each of their tags. */
+  readonly #tagTokens = new Map<string, string>();
+  /** The entries that were read, and the tags that were used, since the pass began. */
+  readonly #usedKeys = new Set<string>();
+  #entryCount = 0;
+  #entryBytesMax = 0;
+  /** The size of the cache if nothing was removed without the inventory's knowledge. */
+  #liveBytes = 0;
+  /** The size of the overwritten records that `freed` does not include yet. */
+  #replacedBytes = 0;
+
+  /** `taken` is the value of the counter before the epoch began. */
+  constructor(space: CacheSpace, { epoch, taken }: { epoch: number; taken: number }) {
+    this.#space = space;
+    this.epoch = epoch;
+    this.#taken = taken;
+  }
+
+  /** Whether the inventory is still worth keeping, given the current counters. */
+  matches({ epoch, taken }: UsageCounters): boolean {
+    return !this.#hasEnded && epoch === this.epoch && taken === this.#taken;
+  }
+
+  /** Whether reserving `bytes` would require an eviction that the inventory may be able to plan. */
+  isDue(bytes: number, capacity: number): boolean {
+    const allocatedBytes = this.#taken - this.#freed + bytes;
+    return this.#pass !== undefined && allocatedBytes > evictionThresholdOf(this.#pass, capacity);
+  }
+
+  onPassFinished(pass: PassResult): void {
+    this.#pass = pass;
+    this.#freed = pass.freed;
+    this.#liveBytes += pass.keptBytes;
+  }
+
+  onReserved(bytes: number): void {
+    this.#taken += bytes;
+  }
+
+  /** Spares the entries that were read, or the tags that a commit has linked to. */
+  onUsed(keys: Iterable<string>): void {
+    if (this.#hasEnded) return;
+    for (const key of keys) this.#usedKeys.add(key);
+    this.#limitMemory();
+  }
+
+  onWritten(records: Iterable<WrittenRecord>, revision: number): void {
+    if (this.#hasEnded) return;
+    for (const { key, record, bytes } of records) {
+      const { tags, bytes: chunkBytes = 0 } = linksOf(record);
+      this.#liveBytes += bytes + chunkBytes;
+      this.#add(key, { revision, bytes, chunkBytes, expiresAt: expiryOf(record) }, tags);
+    }
+    this.#limitMemory();
+  }
+
+  /** Resolves to a lower bound on the size of the cache, provided that the inventory `matches`. */
+  async measure(): Promise<number> {
+    const space = this.#space;
+    // This waits until it is needed, because most inventories of a cache with several writers end first.
+    if (!this.#hasCandidates) {
+      for (const candidate of this.#pass?.scan.pool.candidates() ?? [])
+        this.#addCandidate(candidate);
+      this.#hasCandidates = true;
+    }
+    const [entryCount, tokens] = await Promise.all([
+      space.store.count({ prefix: `${space.keys.prefix}e` }),
+      readTagTokens(space, [...this.#tagTokens.keys()]),
+    ]);
+    for (const [path, token] of this.#tagTokens) if (tokens.get(path) !== token) return 0;
+    const now = nowMs();
+    let [liveBytes, missingCount] = [this.#liveBytes, this.#entryCount - entryCount];
+    for (const { bytes, chunkBytes, expiresAt } of this.#records.values()) {
+      if (expiresAt === 0 || expiresAt > now) continue;
+      liveBytes -= bytes + chunkBytes;
+      missingCount -= 1;
+    }
+    return liveBytes - Math.max(0, missingCount) * this.#entryBytesMax;
+  }
+
+  /**
+   * Plans an eviction, or resolves to `undefined` if a pass is needed. The inventory plans no further
+   * eviction until this one has committed. The handle must not write anything else in the meantime.
+   */
+  async plan(shortage: Shortage): Promise<Eviction | undefined> {
+    const { usageCounters, capacity, writeBytes, liveBytes } = shortage;
+    const { eviction, allocatedBytes, taken } = usageCounters;
+    const pass = this.#pass;
+    this.#pass = undefined;
+    // A stalled pass of an earlier epoch may have raised `freed` by the same victims.
+    if (!pass || !this.matches(usageCounters) || eviction.freed !== this.#freed) return undefined;
+    if (liveBytes <= fullBytesOf(capacity, writeBytes)) return undefined;
+    const targetBytes = evictionTargetOf({ capacity, writeBytes, newGrantBytes: writeBytes });
+    const victims = await this.#victims(pass, liveBytes - targetBytes, shortage);
+    const freedBytes = bytesOf(victims) + this.#replacedBytes;
+    const { high, low } = watermarks;
+    const grantBytes = Math.floor(high * capacity) - (allocatedBytes - freedBytes);
+    // A pass frees more, because it also finds the space that the inventory cannot account for.
+    if (grantBytes < Math.max(writeBytes, ((high - low) / 2) * capacity)) return undefined;
+    const evictions = eviction.evictions + this.#remove(victims);
+    const freed = eviction.freed + freedBytes;
+    [this.#freed, this.#replacedBytes] = [freed, 0];
+    const space = this.#space;
+    const addCountersTo = (write: Atomic): Atomic =>
+      usageCounters.withTaken(
+        taken + grantBytes,
+        usageCounters.withEviction({ freed, evictions }, write),
+      );
+    return {
+      victims,
+      grantBytes,
+      addTo: (write) => addCountersTo(withDeletes(write, victims)),
+      commit: async () => {
+        for (const part of splitIntoRequests(space, victims, ({ key }) => key)) {
+          const write = usageCounters.withoutNewGrants(withDeletes(space.store.atomic(), part));
+          if (!(await write.commit()).succeeded) return false;
+        }
+        return (await addCountersTo(space.store.atomic()).commit()).succeeded;
+      },
+      onCommitted: () => {
+        this.#pass = pass;
+        this.onReserved(grantBytes);
+      },
+    };
+  }
+
+  async #victims(
+    { scan }: PassResult,
+    bytes: number,
+    { usageCounters, isInUse }: Shortage,
+  ): Promise<RecordRef[]> {
+    const { keys } = this.#space;
+    const since = {
+      revisions: usageCounters.revisionOf(keys.taken) - this.epoch,
+      // A candidate among the chunks is a value that was being written, and has an entry by now.
+      isSpared: (key: string): boolean =>
+        keys.letterOf(key) === 'c' ||
+        (this.#records.get(key)?.revision ?? 0) > this.epoch ||
+        this.#usedKeys.has(key) ||
+        isInUse(key),
+    };
+    const victims: RecordRef[] = [];
+    for (let bytesLeft = bytes; bytesLeft > 0;) {
+      const page = await scan.victims(bytesLeft, 0, since);
+      if (page.length === 0) break;
+      victims.push(...page);
+      bytesLeft -= bytesOf(page);
+    }
+    return victims;
+  }
+
+  #addCandidate({ key, revision, bytes, chunks, tags, expiresAt }: Candidate): void {
+    if (this.#space.keys.letterOf(key) !== 'e') return;
+    this.#add(key, { revision, bytes, chunkBytes: bytesOf(chunks), expiresAt }, tags);
+  }
+
+  /** Adds a record whose size `#liveBytes` includes. Of two at one key, the later one remains. */
+  #add(key: string, record: KnownRecord, tags: readonly TagLink[] | undefined): void {
+    const other = this.#records.get(key);
+    const replaced = other && other.revision > record.revision ? record : other;
+    if (replaced) {
+      this.#liveBytes -= replaced.bytes + replaced.chunkBytes;
+      // Its chunks are deleted separately, which may fail, so only a pass can free their space.
+      this.#replacedBytes += replaced.bytes;
+    } else if (this.#space.keys.letterOf(key) === 'e') this.#entryCount += 1;
+    if (replaced === record) return;
+    this.#records.set(key, record);
+    this.#entryBytesMax = Math.max(this.#entryBytesMax, record.bytes + record.chunkBytes);
+    if (tags === undefined) return;
+    for (const [path, token] of tags) {
+      this.#hasEnded ||= this.#tagTokens.getOrInsert(path, token) !== token;
+    }
+  }
+
+  /** Forgets the victims, and returns how many of them are entries. */
+  #remove(victims: readonly RecordRef[]): number {
+    const { keys } = this.#space;
+    const entryCount = this.#entryCount;
+    for (const { key, bytes } of victims) {
+      this.#liveBytes -= bytes;
+      if (this.#records.delete(key)) this.#entryCount -= 1;
+      else this.#tagTokens.delete(keys.pathOf(key));
+    }
+    return entryCount - this.#entryCount;
+  }
+
+  #limitMemory(): void {
+    const keyCount = this.#records.size + this.#tagTokens.size + this.#usedKeys.size;
+    this.#hasEnded ||= keyCount > 2 * this.#space.limits.poolRecords;
+  }
+}
+
+function withDeletes(write: Atomic, records: readonly RecordRef[]): Atomic {
+  for (const { key } of records) write.delete(key);
+  return write;
+}
