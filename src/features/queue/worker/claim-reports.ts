@@ -61,8 +61,7 @@ export async function sendWithReport(
     jobStore.records.toValue({ worker: presence.name, ...report });
   // During a backlog, the other workers have jobs to claim whatever this one takes.
   const isUseful = size > 0 && (exhausts !== undefined || !claim.hasBacklog);
-  const fits = batch.operationsLeft > size * operationsPerClaim;
-  const isReported = isUseful && fits && rotation.count >= reportingWorkersMin;
+  const isReported = isUseful && hasSpareOperation(commit) && rotation.count >= reportingWorkersMin;
   // A `move` stops at a size limit, so it is only certain to take the first job.
   if (isReported) batch.write.set(key, toValue({ count: picked?.length ?? 1, ...exhausts }));
   const result = await send();
@@ -77,4 +76,18 @@ export async function sendWithReport(
       .commit({ ...reserve, signal: presence.signal })
       .catch(() => scope.loop.invalidate());
   return result;
+}
+
+/** Sends a commit that also deletes the latest report, which frees its space in a full store. */
+export function sendWithoutReport(
+  { jobStore }: ReportScope,
+  commit: Commit,
+  send: () => Promise<CommitResult>,
+): Promise<CommitResult> {
+  if (hasSpareOperation(commit)) commit.batch.write.delete(jobStore.prefix + reportPath);
+  return send();
+}
+
+function hasSpareOperation(commit: Commit): boolean {
+  return commit.batch.operationsLeft > sizeOf(commit) * operationsPerClaim;
 }

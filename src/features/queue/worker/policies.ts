@@ -26,7 +26,12 @@ import {
 import type { Successors } from '../maintenance/successors.ts';
 import { isRepeatableLastAttempt } from '../writer.ts';
 import type { ClaimLoop, ClaimParts } from './claim-loop.ts';
-import { type ClaimReport, reportingWorkersMin, sendWithReport } from './claim-reports.ts';
+import {
+  type ClaimReport,
+  reportingWorkersMin,
+  sendWithoutReport,
+  sendWithReport,
+} from './claim-reports.ts';
 import { type Claim, type Commit, isContended, sizeOf } from './commit.ts';
 import { FullStoreFallback } from './full-store-fallback.ts';
 import type { Policy } from './hooks.ts';
@@ -320,7 +325,8 @@ function limits({ loop, limiter, gate, closing }: Scope): Policy {
 }
 
 /** Keeps a worker from sending requests while it knows that a limit is used up. */
-function holds({ loop, limiter, rotation }: Scope): Policy {
+function holds(scope: Scope): Policy {
+  const { loop, limiter, rotation } = scope;
   const { capacityWatch, rateHold } = limiter;
   const { outcomes } = loop;
   const isScarce = (): boolean => limiter.hasLimits && limiter.isScarce;
@@ -345,7 +351,8 @@ function holds({ loop, limiter, rotation }: Scope): Policy {
     aroundCommit: {
       when: ({ batch }) => isScarce() && batch.count > 0,
       run: async (commit, send) => {
-        commit.isRefill = rotation.hasPeers && sizeOf(commit) >= commit.batch.count;
+        commit.isRefill =
+          rotation.hasPeers && !lacksSpace(scope) && sizeOf(commit) >= commit.batch.count;
         const result = await send();
         if (result.kind === 'committed' && result.claimed.length < result.stored.length)
           capacityWatch.handleFreed(result.revision);
@@ -366,7 +373,10 @@ function claimReports(scope: Scope): Policy {
     aroundCommit: {
       when: ({ limit, isRefill }) =>
         isRefill || (limit > 0 && rotation.count >= reportingWorkersMin),
-      run: (commit, send) => sendWithReport(scope, commit, send),
+      run: (commit, send) =>
+        lacksSpace(scope)
+          ? sendWithoutReport(scope, commit, send)
+          : sendWithReport(scope, commit, send),
     },
     onKeyChange: {
       when: (path) => path === reportPath,
@@ -380,6 +390,14 @@ function claimReports(scope: Scope): Policy {
       },
     },
   };
+}
+
+/**
+ * Whether outcomes may be waiting for space. The keys of reports and quiet counters only save reads,
+ * so they must not take that space.
+ */
+function lacksSpace({ fallback, limiter, announcements }: Scope): boolean {
+  return fallback.isWaitingForSpace || (limiter.isScarce && announcements.mustRead);
 }
 
 /** Runs a job that may have crashed its process alone, so that a crash fails only the culprit. */
