@@ -60,6 +60,7 @@ export const fixed = {
     'storage/wal/log-inspection',
   ],
   'Seeds have their own value, or scale it with the log.': [
+    'raft/spare-peers heldMax',
     'cluster/node-spec applyBytesMax forwardsMax',
     'storage/disk-space reserveBytesMax',
     'state-machine/capacity sessionBytesMax',
