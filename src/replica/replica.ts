@@ -73,6 +73,9 @@ const writePathKinds: ReadonlySet<number> = new Set([
   messageCode['heartbeat-response'],
 ]);
 
+/** A follower leaves this share of a full entry unapplied at most. More would delay its next ack. */
+const unappliedShare = 1 / 16;
+
 /** The inputs of `Replica.flush` that come from outside the replica. */
 export interface FlushOptions {
   /** The clients that an injected fault has cut off, whose leases may have to expire. */
@@ -127,6 +130,8 @@ export class Replica {
   #hasReceivedFrames = false;
   /** The end of the log in the previous `flush`. */
   #flushedIndex = 0;
+  /** The size of the frames that have arrived since entries were last applied. */
+  #receivedBytes = 0;
   /** The index up to which all members have stored the log. Set by `shrinkAtClose`. */
   #storedByAll: number | undefined;
 
@@ -180,6 +185,7 @@ export class Replica {
       this.#lateTicks = lateTicks;
     }
     this.#hasReceivedFrames = true;
+    this.#receivedBytes += frame.end - frame.start;
     if (!writePathKinds.has(frame.kind)) this.#needsMaintenance = true;
     this.#router.route(frame);
   };
@@ -264,15 +270,11 @@ export class Replica {
     this.#ready.processBeforeResponses();
     this.#proposals.releaseIfEmpty();
     this.#space.recordStored();
-    const { commitIndex, log } = view;
     const isMaintaining = needsMaintenance || this.#needsMaintenance;
-    // New entries that cannot be applied yet change no state, and another iteration follows them.
-    const hasOnlyAppended =
-      !isMaintaining &&
-      log.lastIndex > this.#flushedIndex &&
-      commitIndex === this.#applier.lastApplied;
-    this.#flushedIndex = log.lastIndex;
-    const hasStateWork = !hasOnlyAppended && this.#advanceState(isMaintaining);
+    // New entries are followed by a commit or a tick, so the state can wait for that iteration.
+    const mayWait = !isMaintaining && view.log.lastIndex > this.#flushedIndex && !this.#isApplyDue;
+    this.#flushedIndex = view.log.lastIndex;
+    const hasStateWork = !mayWait && this.#advanceState(isMaintaining);
     const committedBeforeSync = view.commitIndex;
     if (needsMaintenance || this.#ready.hasPostponedSync) this.#ready.process();
     this.#responses.flush();
@@ -421,6 +423,16 @@ export class Replica {
     this.#proposer.expireLeases();
   }
 
+  /**
+   * Whether committed entries must be applied now. Nobody waits for a follower without watches, so
+   * it applies small entries together, at its next tick.
+   */
+  get #isApplyDue(): boolean {
+    if (this.#view.commitIndex === this.#applier.lastApplied) return false;
+    const isLarge = this.#receivedBytes >= this.#options.bounds.entryBytesWanted * unappliedShare;
+    return this.#leader.isSelf || isLarge || this.watches.isServing;
+  }
+
   /** Whether reads are pending, or a new leader is not ready for them yet. */
   get #hasWaitingReads(): boolean {
     const { stage } = this.#gate;
@@ -430,6 +442,7 @@ export class Replica {
   /** Applies committed entries, and does all that depends on them. Returns true if work remains. */
   #advanceState(needsMaintenance: boolean): boolean {
     const { machine } = this.#options;
+    this.#receivedBytes = 0;
     const hasEntries = this.#applier.apply();
     const { isBusy } = machine;
     const hasStateWork = !isBusy && this.#serveFromState(needsMaintenance);

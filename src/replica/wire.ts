@@ -140,9 +140,12 @@ function fieldBytes(kind: MessageKind): number {
 /** Writes the term and the fields, and returns the offset after them. */
 function writeFields({ bytes, offset }: Channel, message: OutboundMessage): number {
   const values = message as unknown as Readonly<Record<string, number | boolean | undefined>>;
-  let at = bytes.writeDoubleLE(message.term, offset);
+  const view = viewOf(bytes);
+  view.setFloat64(offset, message.term, true);
+  let at = offset + f64;
   for (const { name } of fieldsOf[message.kind]) {
-    at = bytes.writeDoubleLE(Number(values[name] ?? absent), at);
+    view.setFloat64(at, Number(values[name] ?? absent), true);
+    at += f64;
   }
   return at;
 }

@@ -11,7 +11,7 @@
  *
  * This state is not replicated, and clearing it is always safe.
  */
-import type { ByteRange } from '../protocol/bytes.ts';
+import { type ByteRange, viewOf } from '../protocol/bytes.ts';
 import { batchField, batchHeaderBytes } from '../protocol/command.ts';
 import { nodeBounds } from './bounds.ts';
 
@@ -26,18 +26,19 @@ export class WriteOrder {
 
   /** Returns whether the batch may be appended next, and if so, records it as accepted. */
   accept({ bytes, start, end }: ByteRange): boolean {
+    const view = viewOf(bytes);
     // Until the leader stamps the batch, its time field holds the predecessor's serial number. 0
     // means that the batch is not ordered.
     const follows =
-      end - start < batchHeaderBytes ? 0 : bytes.readDoubleLE(start + batchField.timeMs);
+      end - start < batchHeaderBytes ? 0 : view.getFloat64(start + batchField.timeMs, true);
     if (!follows) return true;
-    const clientId = bytes.readDoubleLE(start + batchField.clientId);
+    const clientId = view.getFloat64(start + batchField.clientId, true);
     const lastAccepted = this.#lastAccepted.get(clientId) ?? 0;
     if (follows > lastAccepted) return false;
     if (lastAccepted === 0 && this.#lastAccepted.size >= this.#clientsMax) this.clear();
     this.#lastAccepted.set(
       clientId,
-      Math.max(lastAccepted, bytes.readDoubleLE(start + batchField.firstSerial)),
+      Math.max(lastAccepted, view.getFloat64(start + batchField.firstSerial, true)),
     );
     return true;
   }

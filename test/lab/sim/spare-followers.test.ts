@@ -174,11 +174,11 @@ for (const [harm, { begin, end }] of Object.entries(harms)) {
         const lostMs = times.reduce((sum, ms) => sum + (ms > slackMs ? ms : 0), 0);
         t.true(lostMs <= 2 * tickMs + slackMs, `seed ${seed}: ${times}`);
 
-        // Once the writes stop, all nodes have applied them within a heartbeat interval.
+        // Once the writes stop, all nodes have applied them within a heartbeat interval and a tick.
         end(victim);
         await pass(1_000);
         await cluster.stream(prng.int(1, 9), prng.int(0, 40));
-        await pass(heartbeatMs + slackMs);
+        await pass(heartbeatMs + tickMs + slackMs);
         for (const { booted } of followers)
           t.is(booted.replica.lastApplied, leader.booted.raft.lastLogIndex, `seed ${seed}`);
       }
