@@ -16,7 +16,7 @@
  * has cut off (`silences.ts`).
  */
 
-import { exchangeFenced, orFenced } from '../base/memory/fences.ts';
+import { addFenced, exchangeFenced, orFenced } from '../base/memory/fences.ts';
 import type { Clock } from '../base/time/clock.ts';
 import { allocateClock, SharedClock } from './shared-clock.ts';
 import { allocateSilences, Silences } from './silences.ts';
@@ -266,7 +266,7 @@ export class Space {
 
   /** @internal Adds to the number of the actor's control calls that have not been settled yet. */
   countControlCalls(id: ActorId, change: 1 | -1): void {
-    Atomics.add(this.#doorbells, id * doorbellStride + 2, change);
+    addFenced(this.#doorbells, id * doorbellStride + 2, change);
   }
 
   /** @internal Whether a control call is pending, which only the actor's event loop can serve. */
