@@ -339,6 +339,21 @@ test.serial(
   },
 );
 
+test.serial('a large value that a pass interrupts is not counted twice @slow', async (t) => {
+  const store = await storeOf(t, smallRequests);
+  const { cache, counts } = observedHandle(store);
+  for (const batch of keysOf('early', 30)) await setAll(cache, keysOf(`${batch}/`, 5));
+  assert.equal(counts.passes, 0, 'The cache must not be full yet.');
+  assert(await cache.set('large', 'x'.repeat(45_000)));
+  assert(counts.passes > 0, 'A pass must begin between the chunks of the value.');
+
+  for (const batch of keysOf('', 15)) {
+    await setAll(cache, keysOf(`${batch}/`, 5));
+    const bytes = await storedBytes(store);
+    t.true(bytes > 0.78 * bytesMax, `The cache has shrunk to ${bytes} bytes.`);
+  }
+});
+
 for (let seed = 1; seed <= times(2, 12); seed += 1) {
   sized(
     `a random program keeps the size limit, and evicts only from a full cache (seed ${seed}) @slow`,

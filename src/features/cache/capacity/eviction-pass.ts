@@ -160,7 +160,8 @@ export class EvictionPass {
         return void (await this.#shrink(scan, Infinity, 0));
       }
       await this.#evict(scan, () => new EvictionScan(space, setup), { capacity, writeBytes });
-      if (scan.pool.droppedRank > 0) return undefined;
+      // An inventory would count the chunks of a partial value again when its entry is written.
+      if (scan.pool.droppedRank > 0 || scan.hasPartialValue) return undefined;
       return { scan, keptBytes: this.#keptBytes, freed: this.#freed };
     } finally {
       await stopHeartbeat();

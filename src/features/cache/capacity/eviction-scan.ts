@@ -82,6 +82,8 @@ export class EvictionScan {
   readonly pool: EvictionPool;
   /** The records to delete even if there is enough space. The eviction pass drains this list. */
   readonly garbage: RecordRef[] = [];
+  /** Whether `bytes` includes chunks of a value that was still being written at the epoch. */
+  hasPartialValue = false;
   readonly #space: CacheSpace;
   readonly #setup: ScanSetup;
   /** Complete before the first entry is classified. */
@@ -186,6 +188,7 @@ export class EvictionScan {
       const links = pageLinks[at] as Links;
       const chunks = links.chunks ? await chunked.takeLinked(one, links) : none;
       this.bytes += (this.#isBeforeEpoch(one) ? one.bytes : 0) + bytesOf(chunks);
+      this.hasPartialValue ||= chunks.length > 0 && !this.#isBeforeEpoch(one);
       if (this.#is('t', one)) this.#addTag(one);
       else if (isValid(one, links, tagTokens)) this.#addValidEntry(one, links, chunks);
       else this.#addInvalidEntry(one, chunks);
@@ -221,9 +224,10 @@ export class EvictionScan {
   #addUnlinkedValue({ isPinned, records }: UnlinkedValue): void {
     this.bytes += bytesOf(records);
     const [first, ...others] = records;
-    if (first && isPinned)
+    if (first && isPinned) {
+      this.hasPartialValue = true;
       this.#addCandidate(first, { age: this.#ageOf(first), divisor: 1 }, others);
-    else this.garbage.push(...records);
+    } else this.garbage.push(...records);
   }
 
   #addCandidate(

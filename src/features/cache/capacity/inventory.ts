@@ -222,9 +222,7 @@ export class Inventory {
     const { keys } = this.#space;
     const since = {
       revisions: usageCounters.revisionOf(keys.taken) - this.epoch,
-      // A candidate among the chunks is a value that was being written, and has an entry by now.
       isSpared: (key: string): boolean =>
-        keys.letterOf(key) === 'c' ||
         (this.#records.get(key)?.revision ?? 0) > this.epoch ||
         this.#usedKeys.has(key) ||
         isInUse(key),
