@@ -354,6 +354,20 @@ test.serial('a large value that a pass interrupts is not counted twice @slow', a
   }
 });
 
+test.serial('entries that have expired do not count as evicted @slow', async (t) => {
+  const [pass, store] = [freezeWallClock(t), await storeOf(t)];
+  // These five entries are among the victims of the third eviction from the inventory.
+  const optionsOf = (at) => (at === 70 ? { ttlMs: hourMs } : {});
+  const { cache, keys, write } = await fullCache(store, optionsOf);
+  assert(await store.has(`${entryPrefix}70/0`), 'The entries must not be evicted yet.');
+
+  pass(hourMs);
+  for (let batch = 0; batch < 8; batch += 1) await write();
+
+  const { entries, evictions } = await cache.stats();
+  t.is(entries + evictions, keys.length - 5);
+});
+
 for (let seed = 1; seed <= times(2, 12); seed += 1) {
   sized(
     `a random program keeps the size limit, and evicts only from a full cache (seed ${seed}) @slow`,

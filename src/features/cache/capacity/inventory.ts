@@ -160,9 +160,9 @@ export class Inventory {
     for (const [path, token] of this.#tagTokens) if (tokens.get(path) !== token) return 0;
     const now = nowMs();
     let [liveBytes, missingCount] = [this.#liveBytes, this.#entryCount - entryCount];
-    for (const { bytes, chunkBytes, expiresAt } of this.#records.values()) {
-      if (expiresAt === 0 || expiresAt > now) continue;
-      liveBytes -= bytes + chunkBytes;
+    for (const record of this.#records.values()) {
+      if (!hasExpired(record, now)) continue;
+      liveBytes -= record.bytes + record.chunkBytes;
       missingCount -= 1;
     }
     return liveBytes - Math.max(0, missingCount) * this.#entryBytesMax;
@@ -260,22 +260,28 @@ export class Inventory {
     }
   }
 
-  /** Forgets the victims, and returns how many of them are entries. */
+  /** Forgets the victims, and returns how many of them are entries that have not expired. */
   #remove(victims: readonly RecordRef[]): number {
-    const { keys } = this.#space;
-    const entryCount = this.#entryCount;
+    const [{ keys }, now] = [this.#space, nowMs()];
+    let evictions = 0;
     for (const { key, bytes } of victims) {
+      const record = this.#records.get(key);
+      if (record && !hasExpired(record, now)) evictions += 1;
       this.#liveBytes -= bytes;
       if (this.#records.delete(key)) this.#entryCount -= 1;
       else this.#tagTokens.delete(keys.pathOf(key));
     }
-    return entryCount - this.#entryCount;
+    return evictions;
   }
 
   #limitMemory(): void {
     const keyCount = this.#records.size + this.#tagTokens.size + this.#usedKeys.size;
     this.#hasEnded ||= keyCount > 2 * this.#space.limits.poolRecords;
   }
+}
+
+function hasExpired({ expiresAt }: KnownRecord, now: number): boolean {
+  return expiresAt !== 0 && expiresAt <= now;
 }
 
 function withDeletes(write: Atomic, records: readonly RecordRef[]): Atomic {
