@@ -4,8 +4,10 @@
  * result of `openCache()`, and an eviction pass is a scan of the whole cache.
  */
 import assert from 'node:assert';
+import { queryObjects } from 'node:v8';
 import { Prng } from '../../../src/base/prng.ts';
 import { EvictionPass } from '../../../src/features/cache/capacity/eviction-pass.ts';
+import { RecentReads } from '../../../src/features/cache/capacity/hash-tables.ts';
 import {
   UsageCounters,
   usageCountersBytes,
@@ -366,6 +368,13 @@ test.serial('entries that have expired do not count as evicted @slow', async (t)
 
   const { entries, evictions } = await cache.stats();
   t.is(entries + evictions, keys.length - 5);
+});
+
+test.serial('an inventory does not keep the table of reads of its pass @slow', async (t) => {
+  const { cache } = await fullCache(await storeOf(t));
+  await cache.stats();
+
+  t.is(queryObjects(RecentReads), 0);
 });
 
 for (let seed = 1; seed <= times(2, 12); seed += 1) {

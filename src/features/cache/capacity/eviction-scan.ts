@@ -86,8 +86,11 @@ export class EvictionScan {
   hasPartialValue = false;
   readonly #space: CacheSpace;
   readonly #setup: ScanSetup;
-  /** Complete before the first entry is classified. */
-  readonly #reads: RecentReads;
+  /**
+   * Complete before the first entry is classified. Released when `run` has finished, because it takes
+   * up to 20 MiB and an inventory keeps the scan.
+   */
+  #reads: RecentReads | undefined;
   /** Counts the valid entries and load locks found so far, less those that `victims` returned. */
   readonly #tagReferences: TagReferences;
   /** Until `run` has finished, a tag without references may belong to an entry that is yet to come. */
@@ -118,6 +121,7 @@ export class EvictionScan {
       yield;
     }
     this.#isComplete = true;
+    this.#reads = undefined;
   }
 
   /**
@@ -162,7 +166,7 @@ export class EvictionScan {
         const hashes = payloadOf(record) as string;
         const age = Math.max(0, this.#ageOf(report));
         for (let at = 0; at < hashes.length; at += accessHashDigits) {
-          this.#reads.add(readBase36(hashes, at, accessHashDigits), age);
+          this.#reads?.add(readBase36(hashes, at, accessHashDigits), age);
         }
         if (this.#isBeforeEpoch(report)) reports.push(report);
       }
@@ -202,9 +206,10 @@ export class EvictionScan {
     for (const [path] of tags ?? none) this.#tagReferences.add(path);
     if (!this.#isBeforeEpoch(entry)) return;
     // A load lock is evicted last, because its load is still running.
+    const reads = this.#reads as RecentReads;
     const aging = claim
       ? { age: 0, divisor: Infinity }
-      : this.#reads.agingOf(this.#space.keys.accessHash(entry.key), this.#ageOf(entry));
+      : reads.agingOf(this.#space.keys.accessHash(entry.key), this.#ageOf(entry));
     this.#addCandidate(entry, aging, chunks, { tags, expiresAt: expiryOf(entry.record) });
   }
 

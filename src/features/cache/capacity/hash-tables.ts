@@ -82,12 +82,11 @@ export class RecentReads {
 /** Counts the records that refer to each tag. A tag is identified by its path. */
 export class TagReferences {
   readonly #slots: Slots;
-  /** By slot, the sum of the reference counts of its tags. */
-  readonly #counts: Uint32Array;
+  /** By slot, the sum of the reference counts of its tags. A cache without tags needs no table. */
+  #counts: Uint32Array | undefined;
 
   constructor(slots: Slots) {
     this.#slots = slots;
-    this.#counts = new Uint32Array(slots.count);
   }
 
   add(path: string): void {
@@ -101,11 +100,12 @@ export class TagReferences {
 
   /** May return true for an unused tag, but never false for one that has a reference. */
   isUsed(path: string): boolean {
-    return this.#counts[this.#slots.of(shortHashOf(path))] !== 0;
+    return (this.#counts?.[this.#slots.of(shortHashOf(path))] ?? 0) !== 0;
   }
 
   #change(path: string, by: number): void {
     const slot = this.#slots.of(shortHashOf(path));
+    this.#counts ??= new Uint32Array(this.#slots.count);
     this.#counts[slot] = (this.#counts[slot] as number) + by;
   }
 }
