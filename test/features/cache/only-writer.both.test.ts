@@ -377,6 +377,17 @@ test.serial('an inventory does not keep the table of reads of its pass @slow', a
   t.is(queryObjects(RecentReads), 0);
 });
 
+test.serial('entries that were deleted do not count as evicted @slow', async (t) => {
+  const { cache, keys, write } = await fullCache(await storeOf(t));
+  const deleted = keys.filter((key) => key.startsWith('70/'));
+  for (const key of deleted) assert(await cache.delete(key), 'It must not be evicted yet.');
+
+  for (let batch = 0; batch < 8; batch += 1) await write();
+
+  const { entries, evictions } = await cache.stats();
+  t.is(entries + evictions, keys.length - deleted.length);
+});
+
 for (let seed = 1; seed <= times(2, 12); seed += 1) {
   sized(
     `a random program keeps the size limit, and evicts only from a full cache (seed ${seed}) @slow`,

@@ -10,7 +10,7 @@
  * | Another handle wrote  | The usage counters     | The inventory ends                       |
  * | A tag was invalidated | The tokens of the tags | The inventory ends                       |
  * | Entries have expired  | Their expiry times     | Their sizes are subtracted               |
- * | Entries were deleted  | The number of entries  | The largest size is subtracted for each  |
+ * | Entries were deleted  | The number of entries  | The inventory ends                       |
  *
  * The result is a lower bound on the live bytes. If a pass would evict at that size, the inventory
  * plans the same `Eviction`. Otherwise it ends, and the next pass measures the cache exactly.
@@ -93,7 +93,6 @@ export class Inventory {
   /** The entries that were read, and the tags that were used, since the pass began. */
   readonly #usedKeys = new Set<string>();
   #entryCount = 0;
-  #entryBytesMax = 0;
   /** The size of the cache if nothing was removed without the inventory's knowledge. */
   #liveBytes = 0;
   /** The size of the overwritten records that `freed` does not include yet. */
@@ -165,7 +164,7 @@ export class Inventory {
       liveBytes -= record.bytes + record.chunkBytes;
       missingCount -= 1;
     }
-    return liveBytes - Math.max(0, missingCount) * this.#entryBytesMax;
+    return missingCount > 0 ? 0 : liveBytes;
   }
 
   /**
@@ -253,7 +252,6 @@ export class Inventory {
     } else if (this.#space.keys.letterOf(key) === 'e') this.#entryCount += 1;
     if (replaced === record) return;
     this.#records.set(key, record);
-    this.#entryBytesMax = Math.max(this.#entryBytesMax, record.bytes + record.chunkBytes);
     if (tags === undefined) return;
     for (const [path, token] of tags) {
       this.#hasEnded ||= this.#tagTokens.getOrInsert(path, token) !== token;
