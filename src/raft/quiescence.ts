@@ -18,7 +18,7 @@
  * rejects other candidates. Read leases use a separate clock that never pauses (`timers.leaseNow`),
  * so they expire during quiescence.
  */
-import { electionTimeout, endSparing, isStreaming } from './spare-peers.ts';
+import { electionTimeout, endSparing, heartbeatInterval, isStreaming } from './spare-peers.ts';
 import type { LeaderState, RaftState } from './state.ts';
 
 /**
@@ -46,7 +46,7 @@ export function dueTicks(state: RaftState): number {
   const dueAt =
     leadership === undefined
       ? Math.max(electionResetAt + electionTimeout(state), timers.electionNotBefore)
-      : heartbeatSentAt + options.heartbeatTicks;
+      : heartbeatSentAt + heartbeatInterval(state, leadership);
   return Math.min(Math.max(1, dueAt - now), options.heartbeatTicks);
 }
 

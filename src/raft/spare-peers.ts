@@ -5,12 +5,13 @@
  * At each commit, the peers that have stored the entry are _quick_, and form a majority with the
  * leader. The others are _spare_. New entries are held back from a spare peer until:
  *
- * - the next heartbeat, or the next ReadIndex request from a follower
+ * - the next heartbeat, or until the peer needs them for a read
  * - 64 KiB or 128 entries have gathered
  * - everything is committed, unless the leader is _streaming_
  *
- * A leader is streaming while its proposals follow each other within a heartbeat interval. It then
- * sends no extra heartbeats either, because the next entry will carry the commit index.
+ * A leader is streaming while its proposals follow each other within five ticks, or within a shorter
+ * heartbeat interval. It then sends heartbeats at that interval, and none to announce a commit,
+ * because the next entry will carry the commit index.
  *
  * No peer is spare while a client waits, a fault is injected or a node is down
  * (`TickOptions.isAwaited`), nor during a change of the members or the leader. Any delay of a quick
@@ -24,7 +25,7 @@ import { fitsWindow, type Progress } from './progress.ts';
 import type { LeaderState, RaftState } from './state.ts';
 
 /** The most that is held back from a spare peer. */
-const heldMax = { bytes: 2 ** 16, entries: 128 } as const;
+const heldMax = { bytes: 2 ** 16, entries: 128, ticks: 5 } as const;
 
 /** Whether entries are held back from this peer. */
 export function isSpare({ dueThrough }: Progress): boolean {
@@ -34,6 +35,13 @@ export function isSpare({ dueThrough }: Progress): boolean {
 /** Whether the leader's last two proposals were close together, and another is likely to follow. */
 export function isStreaming({ timers, maySpare }: RaftState, leadership: LeaderState): boolean {
   return maySpare && timers.leaseNow < leadership.streamsUntil;
+}
+
+/** Returns the leader's heartbeat interval, which limits how far a spare peer can lag. */
+export function heartbeatInterval(state: RaftState, leadership: LeaderState): number {
+  const { heartbeatTicks } = state.options;
+  const isShortened = heartbeatTicks > heldMax.ticks && isStreaming(state, leadership);
+  return isShortened ? heldMax.ticks : heartbeatTicks;
 }
 
 /**
@@ -67,8 +75,8 @@ export function endSparing(leadership: LeaderState): void {
 export function recordProposal(state: RaftState, leadership: LeaderState): void {
   const { log, timers, options } = state;
   const now = timers.leaseNow;
-  const isSteady = now - leadership.proposedAt < options.heartbeatTicks;
-  if (isSteady) leadership.streamsUntil = now + options.heartbeatTicks;
+  const ticks = Math.min(options.heartbeatTicks, heldMax.ticks);
+  if (now - leadership.proposedAt < ticks) leadership.streamsUntil = now + ticks;
   leadership.proposedAt = now;
   if (!leadership.hasSpares) return;
   for (const peer of leadership.progress.values()) {

@@ -232,8 +232,8 @@ export class Replica {
    * `Infinity` if it can sleep indefinitely.
    */
   get dueTicks(): number {
-    // A streaming leader leaves its storage to the next tick that it has anyway.
-    if (this.#storageMaintenance.isDue && !this.#raft.isStreaming) return 1;
+    // A streaming leader leaves a storage in memory to the next tick that it has anyway.
+    if (this.#storageMaintenance.isDue && (this.#storage.disk || !this.#raft.isStreaming)) return 1;
     const waiting = this.#forwards.size + this.#reads.pending + this.#responses.size;
     if (waiting > 0 || this.#waitsForBudget) return 1;
     const raftDueTicks = this.#raft.dueTicks;

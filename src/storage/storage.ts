@@ -235,7 +235,7 @@ export interface Storage {
 
   /**
    * Does a small amount of background work, and returns whether more remains. Called periodically,
-   * within one tick after a write, and on every tick for as long as it returns true.
+   * and on every tick for as long as it returns true. On a disk, it follows a write within a tick.
    */
   maintain(): boolean;
 

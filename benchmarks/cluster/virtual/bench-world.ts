@@ -126,6 +126,8 @@ function scenarioOptionsOf(options: ResolvedOptions): ScenarioOptions {
   const { sessionsMax, requestTimeoutMs, corruptionCheckMs } = options;
   return {
     ...raftOptionsOf(options),
+    // Virtual time measures the protocol, and waking a node costs nothing in it.
+    sparesPeers: false,
     ...{ tickMs, entryBytesMax, logBytesMax, checkpointBytes, storeBytesMax, partialBytesMin },
     ...{ sessionsMax, requestTimeoutMs, corruptionCheckMs, forwardsMax, wakeMs },
     ...{ controlBytes: linkBytes, bulkBytes: linkBytes, responseBytes: linkBytes },

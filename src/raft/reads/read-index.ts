@@ -26,7 +26,7 @@ import { send } from '../outbox.ts';
 import { quorumValue } from '../quorum.ts';
 import type { ReadIndexResult } from '../ready.ts';
 import { sendHeartbeat } from '../replication.ts';
-import { chooseSpares, isSpare, releaseHeld } from '../spare-peers.ts';
+import { chooseSpares, isSpare } from '../spare-peers.ts';
 import { advanceCommitTo, type RaftState } from '../state.ts';
 
 /**
@@ -56,8 +56,6 @@ export function handleReadIndex(state: RaftState, { from, readId }: MessageOf<'r
     rejectRead(state, { from, readId });
   } else {
     reads.waiting.push({ readId, minRequestId: state.nextReadId, from });
-    // The follower can serve its reads only once it has the entries.
-    releaseHeld(state, leadership);
   }
 }
 
@@ -167,7 +165,10 @@ function respond(
   index: number | undefined,
 ): void {
   const refused = index === undefined;
-  const matchIndex = state.leadership?.progress.get(from)?.matchIndex ?? 0;
+  const peer = state.leadership?.progress.get(from);
+  // A spare follower can serve its reads only once it has the entries.
+  if (peer !== undefined && !refused) peer.dueThrough = Math.max(peer.dueThrough, index);
+  const matchIndex = peer?.matchIndex ?? 0;
   const leaderCommit = refused ? 0 : Math.min(matchIndex, state.commitIndex);
   const kind = 'read-index-response';
   send(state, from, { kind, readId, readIndex: index ?? 0, leaderCommit, refused });

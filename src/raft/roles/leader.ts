@@ -18,6 +18,7 @@ import { scheduleRetry } from '../retransmission.ts';
 import {
   areQuickPeersLate,
   endSparing,
+  heartbeatInterval,
   isStreaming,
   recordProposal,
   releaseHeld,
@@ -44,7 +45,8 @@ export function tickLeader(state: RaftState, leadership: LeaderState): void {
   if (areQuickPeersLate(state, leadership)) endSparing(leadership);
   const announces = shouldAnnounceQuiescence(state, leadership);
   if (announces) leadership.quiescenceAnnouncedAt = timers.leaseNow;
-  const isHeartbeatDue = announces || timers.now - timers.heartbeatSentAt >= options.heartbeatTicks;
+  const isHeartbeatDue =
+    announces || timers.now - timers.heartbeatSentAt >= heartbeatInterval(state, leadership);
   if (isHeartbeatDue) {
     timers.heartbeatSentAt = timers.now;
     leadership.catchUpIndex = leadership.heartbeatCommitIndex;

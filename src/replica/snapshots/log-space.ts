@@ -94,22 +94,22 @@ export class LogSpace {
   /**
    * Trims the entries that are in a snapshot and that all followers have stored. A log that fills
    * more than a quarter of its capacity is trimmed further, so followers that are further behind
-   * will need a snapshot. With `isUrgent`, no entries are kept for lagging followers. Entries that the
-   * leader has chosen to hold back from a follower are always kept.
+   * will need a snapshot. With `isUrgent`, no entries are kept for lagging followers.
    */
   trim(isUrgent: boolean): void {
     const { raft, storage } = this.#parts;
     if (storage.log.snapshotIndex < storage.log.firstIndex) return;
     const index = isUrgent ? raft.commitIndex : this.#trailingIndex();
-    this.trimTo(
-      Math.min(Math.max(raft.replicatedByAll, index), this.#neededIndex(), raft.heldAfter),
-    );
+    this.trimTo(Math.min(Math.max(raft.replicatedByAll, index), this.#neededIndex()));
   }
 
-  /** Trims the entries that a snapshot covers, but none after `indexMax`. */
+  /**
+   * Trims the entries that a snapshot covers, but none after `indexMax`, and none that the leader
+   * holds back from a follower.
+   */
   trimTo(indexMax: number): void {
     const { raft, storage } = this.#parts;
-    const index = Math.min(storage.log.snapshotIndex, raft.stableIndex, indexMax);
+    const index = Math.min(storage.log.snapshotIndex, raft.stableIndex, raft.heldAfter, indexMax);
     if (index < storage.log.firstIndex) return;
     storage.trim(index);
     raft.compact(index);

@@ -132,6 +132,35 @@ test('a linearizable read on a spare follower does not wait for the next heartbe
   }
 });
 
+test('a read on a spare follower gets an entry that was committed while it waited for its turn @slow', async (t) => {
+  const options = { latencyMs: { minMs: 0.05, maxMs: 0.3 } };
+  const { store, split, time, pass, leader } = await calm(t, { options });
+  const prng = new Prng(1);
+  for (let round = 0; round < 200; round += 1) {
+    const { spare } = await split();
+    const read = store.get('k', { node: spare[0].id });
+    await pass(0.1 + 0.2 * prng.next());
+    const other = store.get('k', { node: leader.id });
+    await pass(0.2 * prng.next());
+    const calls = Promise.all([read, other, store.set('k', round)]);
+    t.true((await time(calls)) < 2 * slackMs, `round ${round}`);
+  }
+});
+
+test('with a long heartbeat interval, a follower still lags by at most six ticks', async (t) => {
+  const options = { heartbeatTicks: 30, electionTicksMin: 31, electionTicksMax: 40 };
+  const { split, stream, pass, leader, followers } = await calm(t, { options });
+  await split();
+  const applied = () => Math.min(...followers.map(({ booted }) => booted.replica.lastApplied));
+
+  for (let round = 0; round < 10; round += 1) {
+    const { lastLogIndex } = leader.booted.raft;
+    if (round % 3 < 2) await stream(6, tickMs);
+    else await pass(6 * tickMs + slackMs);
+    t.true(applied() >= lastLogIndex, `round ${round}`);
+  }
+});
+
 test('a short log keeps the entries that are held back, so a spare follower needs no snapshot', async (t) => {
   const options = { logBytesMax: 2 ** 16, checkpointBytes: 512 };
   const { world, stream, leader } = await calm(t, { options });

@@ -91,9 +91,10 @@ export class EarlySnapshots {
       this.#isOn = result === 'ok';
       if (!this.#isOn) return;
       raft.snapshotTaken(index, name.term);
-      if (this.keepsLogs) return;
-      storage.trim(index);
-      raft.compact(index);
+      const trimmed = Math.min(index, raft.heldAfter);
+      if (this.keepsLogs || trimmed < storage.log.firstIndex) return;
+      storage.trim(trimmed);
+      raft.compact(trimmed);
     };
     try {
       const snapshot = machine.snapshot(storage.usage.snapshotBytesMax);
