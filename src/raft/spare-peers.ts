@@ -5,7 +5,7 @@
  * At each commit, the peers that have stored the entry are _quick_, and form a majority with the
  * leader. The others are _spare_. New entries are held back from a spare peer until:
  *
- * - the next heartbeat, or until the peer needs them for a read
+ * - the next heartbeat, or the peer needs them for a read
  * - 64 KiB or 128 entries have gathered
  * - everything is committed, unless the leader is _streaming_
  *

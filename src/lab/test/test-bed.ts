@@ -87,7 +87,8 @@ const longTimeoutSettings: StoreSettings = {
 const reserved: readonly string[] = [...ownNames, 'nodes', 'clients', 'everyone'];
 
 /**
- * The nodes' timing and limits. They match the defaults of `createCluster`, except for the store's.
+ * The nodes' timing and limits. They match the defaults of `createCluster`, except for the store's,
+ * and that no follower is spare: a whole test can pass before the tick that notices a fault.
  */
 const nodeOptions = {
   tickMs: 10,
@@ -96,7 +97,6 @@ const nodeOptions = {
   electionTicksMax: 30,
   preVote: true,
   checkQuorum: true,
-  sparesPeers: true,
   leaseDriftTicks: 2,
   // Large enough for a write on etcd. Other clients send at most 1 MiB (`#optionsOf`).
   entryBytesMax: 4 * mebibyte,

@@ -91,10 +91,9 @@ export class EarlySnapshots {
       this.#isOn = result === 'ok';
       if (!this.#isOn) return;
       raft.snapshotTaken(index, name.term);
-      const trimmed = Math.min(index, raft.heldAfter);
-      if (this.keepsLogs || trimmed < storage.log.firstIndex) return;
-      storage.trim(trimmed);
-      raft.compact(trimmed);
+      if (this.keepsLogs) return;
+      storage.trim(index);
+      raft.compact(index);
     };
     try {
       const snapshot = machine.snapshot(storage.usage.snapshotBytesMax);
