@@ -67,7 +67,9 @@ const bugs: readonly Mutant[] = [
     id: 'cache-evicts-by-estimate',
     title: 'overwrites cause cache evictions even though the eviction pass finds enough free space',
     seen: 'balsa 00f78ef',
-    edits: [editOf('capacity/eviction-pass')('liveBytes <= fullBytes', 'false')],
+    edits: [
+      editOf('capacity/eviction-pass')('liveBytes <= fullBytesOf(capacity, writeBytes)', 'false'),
+    ],
   },
   {
     id: 'cache-drops-tags',
