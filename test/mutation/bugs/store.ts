@@ -128,7 +128,7 @@ export const store: readonly Mutant[] = [
     title:
       'a linearizable range read that skips ReadIndex accepts a stale result from a lagging node',
     seen: 'etcd-io/etcd #741; deventlab/d-engine #381',
-    scenario: { ...drawScenario(86), seed: 101 },
+    scenario: { ...drawScenario(86), seed: 106 },
     edits: [
       {
         file: 'client/reads/message-reads.ts',
