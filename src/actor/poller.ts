@@ -10,6 +10,8 @@
 import { monotonicMs } from '../base/time/thread-time.ts';
 
 const pollMs = 0.1;
+/** A new thread skips this many polls. Its code is slow, and V8's compilers need the cores. */
+const coldPolls = 4_096;
 /** Reading the clock costs more than a check for work. */
 const checksPerClockReading = 20;
 /**
@@ -22,7 +24,7 @@ export class Poller {
   readonly #hasWork: () => boolean;
   readonly #nowMs: () => number;
   #debt = 0;
-  #pollsToSkip = 0;
+  #pollsToSkip: number = coldPolls;
 
   /** `nowMs` must be a real clock, which advances while the thread polls. */
   constructor(hasWork: () => boolean, nowMs: () => number = monotonicMs) {

@@ -10,19 +10,27 @@ import { Poller } from '../../src/actor/poller.ts';
  * Returns a function that runs one wait of a poller, in which work arrives after `arrivalMs`. Each
  * check for work takes 1 µs on the poller's clock.
  */
-function waiter(): (arrivalMs: number) => { isFound: boolean; tookMs: number } {
+function waiter(earlierWaits = 4_096): (arrivalMs: number) => { isFound: boolean; tookMs: number } {
   let [nowMs, workAtMs] = [0, 0];
   const hasWork = (): boolean => {
     nowMs += 0.001;
     return nowMs >= workAtMs;
   };
   const poller = new Poller(hasWork, () => nowMs);
+  workAtMs = Number.POSITIVE_INFINITY;
+  for (let at = 0; at < earlierWaits; at += 1) poller.poll();
   return (arrivalMs) => {
     const beganMs = nowMs;
     workAtMs = nowMs + arrivalMs;
     return { isFound: poller.poll(), tookMs: nowMs - beganMs };
   };
 }
+
+test('a new thread begins to poll only after 4,096 waits', (t) => {
+  const wait = waiter(4_095);
+
+  t.deepEqual([wait(0.05).isFound, wait(0.05).isFound], [false, true]);
+});
 
 test('a poll finds work that arrives within 0.1 ms, and gives up before later work arrives', (t) => {
   const wait = waiter();
