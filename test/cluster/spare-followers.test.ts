@@ -22,7 +22,7 @@ const patient = { electionTimeout: { minMs: 5_000, maxMs: 10_000 }, heartbeatMs:
 test.serial('one follower gets fewer messages than there are sequential writes', async (t) => {
   await using cluster = await createCluster({ ...patient, threads: 0 });
   const signal = AbortSignal.timeout(60_000);
-  // No follower is spare until the leader's first tick in a calm cluster, for which there is no event.
+  // The leader starts to hold entries back at one of its ticks. No event reports that, so repeat.
   while (!signal.aborted && (await fewestMessages(cluster)) >= writes);
   t.false(signal.aborted);
 });

@@ -256,8 +256,10 @@ test.serial(
 
     await stalled.run({ capacityOf: (bytes) => 2 * bytes });
 
-    for (let batch = 0; batch < 30; batch += 1) await write().then(() => checkSize(store));
-    t.pass();
+    for (let batch = 0; batch < 30; batch += 1) {
+      await write();
+      await t.notThrowsAsync(checkSize(store));
+    }
   },
 );
 

@@ -75,7 +75,7 @@ interface KnownRecord {
   readonly expiresAt: number;
 }
 
-/** What one handle knows about the cache during the epoch of its own eviction pass. */
+/** A handle's list of the cache's entries. It is valid until the next eviction pass begins. */
 export class Inventory {
   readonly epoch: number;
   readonly #space: CacheSpace;

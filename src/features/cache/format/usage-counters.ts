@@ -9,8 +9,8 @@
  *
  * A writer reserves a block of bytes (a _grant_) by incrementing `taken`. An eviction pass reclaims
  * space. It first begins a new _epoch_, which cancels all unused grants, including those of dead
- * processes. It then deletes entries and raises `freed`. So does the only writer of a cache between
- * passes (`capacity/inventory.ts`).
+ * processes. It then deletes entries and raises `freed`. If a cache has only one writer, that writer
+ * also deletes entries and raises `freed` between passes (`capacity/inventory.ts`).
  *
  * Invariant: the cache's records plus the unused grants of this epoch take at most `taken - freed`
  * bytes.
