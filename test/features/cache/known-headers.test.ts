@@ -51,7 +51,7 @@ function scannerOf(store, { limits = {}, dropsArguments = false } = {}) {
     const headers = remembers ? known : undefined;
     const scan = new EvictionScan(space, { epoch, capacity: mebibyte, hits: [], headers });
     for await (const _ of scan.run());
-    const victims = (await scan.victims(Infinity, 0)).map(({ key }) => key);
+    const victims = (await scan.candidates.victims(Infinity, 0)).map(({ key }) => key);
     return { read: read.splice(0), found: { bytes: scan.bytes, garbage: scan.garbage, victims } };
   };
 }

@@ -87,7 +87,7 @@ const workloads = {
 };
 
 for (const [name, optionsOf] of Object.entries(workloads)) {
-  test.serial(`with ${name}, one eviction pass serves for several evictions @slow`, async (t) => {
+  test.serial(`with ${name}, one eviction pass serves for all later evictions @slow`, async (t) => {
     const store = await storeOf(t);
     const { cache, counts, keys, write } = await fullCache(store, optionsOf);
     const before = { ...counts };
@@ -95,8 +95,7 @@ for (const [name, optionsOf] of Object.entries(workloads)) {
     for (let batch = 0; batch < 100; batch += 1) await write();
 
     // With a pass for each eviction, this takes over 20 passes and about 280 writes.
-    t.true(counts.passes - before.passes <= 4, `${counts.passes - before.passes} passes`);
-    t.true(counts.writes - before.writes <= 135, `${counts.writes - before.writes} writes`);
+    t.deepEqual([counts.passes - before.passes, counts.writes - before.writes], [0, 100]);
     const { entries, evictions } = await cache.stats();
     t.is(entries + evictions, keys.length);
     t.is(await hitsOf(cache, keys.slice(-140)), 140);
@@ -204,6 +203,48 @@ test.serial('a tag that a new entry uses outlives its old entries @slow', async 
   t.deepEqual([await cache.get('80/0'), await cache.get('new')], [undefined, 1]);
 });
 
+test.serial(
+  'an entry that was read outlives its unread peers, but not forever @slow',
+  async (t) => {
+    const store = await storeOf(t);
+    const { cache, counts, keys, write } = await fullCache(store);
+    const [{ passes }, read, unread] = [counts, keys.at(-1), keys.at(-2)];
+    await hitsOf(cache, [read]).then(() => cache.stats());
+    const batchesUntilEvicted = async (key: string): Promise<number> => {
+      let batches = 0;
+      for (; batches < 150 && (await store.has(entryPrefix + key)); batches += 1) await write();
+      return batches;
+    };
+
+    const first = await batchesUntilEvicted(unread);
+    const factor = 1 + (await batchesUntilEvicted(read)) / first;
+
+    t.true(factor > 2 && factor < 3.3, `It lived ${factor} times as long.`);
+    t.is(counts.passes, passes);
+  },
+);
+
+test.serial('the lock of a running load outlives the entries around it @slow', async (t) => {
+  const { cache, write } = await fullCache(await storeOf(t));
+
+  await cache.getOrLoad('slow', async () => {
+    for (let batch = 0; batch < 80; batch += 1) await write();
+    return 1;
+  });
+
+  t.is(await cache.get('slow'), 1);
+});
+
+test.serial('tags that overwrites leave unused do not pile up @slow', async (t) => {
+  const store = await storeOf(t);
+  const { cache, write } = await fullCache(store);
+  for (const tag of keysOf('t', 5)) await cache.set('key', 1, { tags: [tag] });
+
+  for (let batch = 0; batch < 80; batch += 1) await write();
+
+  t.is(await store.count({ prefix: 'balsa-cache/v1/c/t' }), 0);
+});
+
 /** Each takes the place of sending an eviction. */
 const mishaps = {
   'fails before it is applied': () => Promise.reject(new Error('lost')),
@@ -275,15 +316,18 @@ async function runProgram(store, seed: number): Promise<number> {
   const tags = prng.pick([[], keysOf('t', 4), keysOf('t', 200)]);
   /** The tag of each entry that must still be valid, and the keys of the invalidated entries. */
   const [valid, invalid] = [new Map<string, string | undefined>(), new Set<string>()];
+  /** For 70 steps from here, nothing ends the inventory, so it has to rank its entries again. */
+  const calmFrom = prng.int(30, 80);
   for (let step = 0; step < 150; step += 1) {
     let liveBytes = await storedBytes(store);
-    const handle = prng.chance(0.02) ? other : cache;
+    const isCalm = step >= calmFrom && step < calmFrom + 70;
+    const handle = !isCalm && prng.chance(0.02) ? other : cache;
     const existing = prng.shuffle([...valid.keys()]);
     const tag = tags.length > 0 ? prng.pick(tags) : undefined;
     for (const value of await store.getMany([...invalid].map((key) => entryPrefix + key))) {
       liveBytes -= value?.length ?? 0;
     }
-    const draw = prng.int(0, 99);
+    const draw = prng.int(isCalm ? 4 : 0, 99);
     if (draw < 2) {
       const keys = existing.slice(0, prng.pick([1, 5, 80]));
       await Promise.all(keys.map((key) => valid.delete(key) && other.delete(key)));
@@ -357,6 +401,20 @@ test.serial('a large value that a pass interrupts is not counted twice @slow', a
     t.true(bytes > 0.78 * bytesMax, `The cache has shrunk to ${bytes} bytes.`);
   }
 });
+
+test.serial(
+  'a large value that was written after the pass leaves with its chunks @slow',
+  async (t) => {
+    const store = await storeOf(t, smallRequests);
+    const { cache, counts, write } = await fullCache(store);
+    const { passes } = counts;
+    assert(await cache.set('large', 'x'.repeat(5_000)));
+
+    for (let batch = 0; batch < 50; batch += 1) await write().then(() => checkSize(store));
+
+    t.deepEqual([await store.count({ prefix: 'balsa-cache/v1/c/c/' }), counts.passes], [0, passes]);
+  },
+);
 
 test.serial('entries that have expired do not count as evicted @slow', async (t) => {
   const [pass, store] = [freezeWallClock(t), await storeOf(t)];

@@ -20,6 +20,12 @@ export interface UnlinkedValue {
   readonly records: readonly RecordRef[];
 }
 
+/** Returns the chunks that an entry links to. Only the sum of their sizes is exact. */
+export function chunksOf(space: CacheSpace, { chunks, bytes = 0 }: Links): RecordRef[] {
+  const keys = chunks ? space.linkedKeys({ chunks }) : [];
+  return keys.map((key, at) => ({ key, revision: 0, bytes: at === 0 ? bytes : 0 }));
+}
+
 /** The methods return each record at most once, and only if it was written before `epoch`. */
 export class ChunkedValues {
   readonly #space: CacheSpace;
@@ -61,8 +67,7 @@ export class ChunkedValues {
     const isIntact = !listed.isPinned && listed.chunkCount === chunks.pages.length;
     if (!bytes || !isIntact || entry.revision > this.#epoch) return await this.#read(chunks.token);
     // Chunks are older than their entry, and this one records their size, so no read is needed.
-    const keys = this.#space.linkedKeys({ chunks });
-    return keys.map((key, at) => ({ key, revision: 0, bytes: at === 0 ? bytes : 0 }));
+    return chunksOf(this.#space, { chunks, bytes });
   }
 
   /** Yields the values that `takeLinked` has not returned. */

@@ -22,6 +22,7 @@
 import { nowMs, startBackgroundTimer } from '../../shared/ambient.ts';
 import type { CacheSpace } from '../format/space.ts';
 import { type EvictionState, UsageCounters } from '../format/usage-counters.ts';
+import type { Candidates } from './candidates.ts';
 import { EvictionScan } from './eviction-scan.ts';
 import type { KnownHeaders } from './known-headers.ts';
 import { bytesOf, deleteUnchanged, pageBytes, type RecordRef } from './records.ts';
@@ -85,7 +86,7 @@ export function evictionTargetOf(sizes: {
 
 /** What a pass leaves for the handle's `Inventory`, if it had to evict and its pool held all entries. */
 export interface PassResult {
-  readonly scan: EvictionScan;
+  readonly candidates: Candidates;
   /** The size of the remaining records from before the epoch. */
   readonly keptBytes: number;
   /** The value that the pass has computed for the `freed` counter. */
@@ -161,8 +162,8 @@ export class EvictionPass {
       }
       await this.#evict(scan, () => new EvictionScan(space, setup), { capacity, writeBytes });
       // An inventory would count the chunks of a partial value again when its entry is written.
-      if (scan.pool.droppedRank > 0 || scan.hasPartialValue) return undefined;
-      return { scan, keptBytes: this.#keptBytes, freed: this.#freed };
+      if (scan.candidates.pool.droppedRank > 0 || scan.hasPartialValue) return undefined;
+      return { candidates: scan.candidates, keptBytes: this.#keptBytes, freed: this.#freed };
     } finally {
       await stopHeartbeat();
       await this.#saveProgress({ aliveAt: 0, keptBytes: Math.max(0, this.#keptBytes) });
@@ -182,15 +183,15 @@ export class EvictionPass {
     const [{ capacity }, { high }] = [sizes, watermarks];
     const newGrantBytes = await this.#newGrantBytes();
     const targetBytes = evictionTargetOf({ ...sizes, newGrantBytes });
-    await this.#shrink(scan, targetBytes, scan.pool.droppedRank);
-    if (this.#keptBytes <= targetBytes || scan.pool.droppedRank === 0) return;
+    await this.#shrink(scan, targetBytes, scan.candidates.pool.droppedRank);
+    if (this.#keptBytes <= targetBytes || scan.candidates.pool.droppedRank === 0) return;
     // During a flood of writes, a second scan would read many new records that only the next pass
     // may evict. Skip it if the waiting writers already have enough space.
     const isCovered = this.#keptBytes + newGrantBytes <= capacity;
     if (newGrantBytes > (1 - high) * capacity && isCovered) return;
     // The pool did not hold enough candidates, but its histogram gives the age above which records
     // must be evicted. Scan again and evict those.
-    const rank = scan.pool.rankFor(this.#keptBytes - targetBytes);
+    const rank = scan.candidates.pool.rankFor(this.#keptBytes - targetBytes);
     const second = newScan();
     for await (const _ of this.#runScan(second)) {
       if (await this.#shrink(second, targetBytes, rank + 1)) await this.#saveProgress();
@@ -227,7 +228,8 @@ export class EvictionPass {
     const isEntry = ({ key }: RecordRef): boolean => space.keys.letterOf(key) === 'e';
     for (let hasDeleted = false; ; hasDeleted = true) {
       const garbage = scan.garbage.splice(0);
-      const victims = await scan.victims(this.#keptBytes - bytesOf(garbage) - targetBytes, rankMin);
+      const excessBytes = this.#keptBytes - bytesOf(garbage) - targetBytes;
+      const victims = await scan.candidates.victims(excessBytes, rankMin);
       const items = garbage.concat(victims);
       if (items.length === 0) return hasDeleted;
       if (hasDeleted) await this.#saveProgress();

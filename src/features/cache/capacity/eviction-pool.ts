@@ -58,8 +58,8 @@ export class EvictionPool {
 
   /**
    * Removes and returns the oldest candidate, unless its rank is below `rankMin`. `revisions` is the
-   * time since the epoch, in which the candidates that were read have aged more slowly than the
-   * others. A candidate that is by now younger than a record written at the epoch is discarded.
+   * time since the ages were counted, in which the candidates that were read have aged more slowly
+   * than the others. A candidate that is by now younger than a record written then is discarded.
    */
   take(rankMin: number, revisions = 0): Candidate | undefined {
     while (this.#highest >= rankMin) {

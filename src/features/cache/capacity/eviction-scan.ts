@@ -4,7 +4,7 @@
  *
  * `EvictionPass` creates a scan with the store revision at which the pass began, its _epoch_, and
  * iterates over `run`. Whenever `run` yields, and after it has finished, the pass may delete the
- * records in `garbage`, and those that `victims` returns.
+ * records in `garbage`, and the victims of `candidates`.
  *
  * The scan puts each record from before the epoch in one of three classes:
  *
@@ -24,18 +24,12 @@
  * transaction or a process exit freed it.
  */
 import { accessHashDigits, readBase36 } from '../format/keys.ts';
-import {
-  expiryOf,
-  headerBytes,
-  isExpired,
-  type Links,
-  linksOf,
-  payloadOf,
-} from '../format/record.ts';
+import { expiryOf, isExpired, type Links, linksOf, payloadOf } from '../format/record.ts';
 import type { CacheSpace } from '../format/space.ts';
+import { Candidates } from './candidates.ts';
 import { ChunkedValues, type UnlinkedValue } from './chunked-values.ts';
-import { type Candidate, EvictionPool } from './eviction-pool.ts';
-import { type Aging, agingDivisors, RecentReads, Slots, TagReferences } from './hash-tables.ts';
+import type { Candidate } from './eviction-pool.ts';
+import { type Aging, agingDivisors, loadLockAging, RecentReads, Slots } from './hash-tables.ts';
 import type { KnownHeaders } from './known-headers.ts';
 import {
   bytesOf,
@@ -64,50 +58,33 @@ export interface ScanSetup {
   readonly headers?: KnownHeaders | undefined;
 }
 
-/** What has happened since a scan, for a caller that evicts its candidates later. */
-export interface SinceScan {
-  /** The number of revisions since the epoch. */
-  readonly revisions: number;
-  /** Whether a key was used, and must therefore not be evicted. */
-  readonly isSpared: (key: string) => boolean;
-}
-
 export class EvictionScan {
   /**
    * The total size of the records found so far that were written before the epoch. Later records
    * are accounted for by the space that their writers reserved in this epoch, and are not deleted.
    */
   bytes = 0;
-  /** The candidates that `victims` has not returned yet. */
-  readonly pool: EvictionPool;
+  readonly candidates: Candidates;
   /** The records to delete even if there is enough space. The eviction pass drains this list. */
   readonly garbage: RecordRef[] = [];
   /** Whether `bytes` includes chunks of a value that was still being written at the epoch. */
   hasPartialValue = false;
   readonly #space: CacheSpace;
   readonly #setup: ScanSetup;
-  /**
-   * Complete before the first entry is classified. Released when `run` has finished, because it takes
-   * up to 20 MiB and an inventory keeps the scan.
-   */
-  #reads: RecentReads | undefined;
-  /** Counts the valid entries and load locks found so far, less those that `victims` returned. */
-  readonly #tagReferences: TagReferences;
-  /** Until `run` has finished, a tag without references may belong to an entry that is yet to come. */
-  #isComplete = false;
+  /** Complete before the first entry is classified. */
+  readonly #reads: RecentReads;
 
   constructor(space: CacheSpace, setup: ScanSetup) {
     const slots = new Slots({ capacity: setup.capacity, seed: setup.epoch });
     this.#space = space;
     this.#setup = setup;
-    this.pool = new EvictionPool(space.limits.poolRecords);
+    this.candidates = new Candidates(space, setup.epoch, slots);
     this.#reads = new RecentReads(slots);
-    this.#tagReferences = new TagReferences(slots);
     for (const key of setup.hits) this.#reads.add(space.keys.accessHash(key), 0);
   }
 
   /**
-   * Scans the cache and fills `bytes`, `garbage` and `pool`. Yields after each page, and after each
+   * Scans the cache and fills `bytes`, `garbage` and `candidates`. Yields after each page, and after each
    * large value whose entry does not record the size of its chunks.
    */
   async *run(): AsyncGenerator<void> {
@@ -120,42 +97,7 @@ export class EvictionScan {
       this.#addUnlinkedValue(value);
       yield;
     }
-    this.#isComplete = true;
-    this.#reads = undefined;
-  }
-
-  /**
-   * Takes the oldest candidates from the pool until they add up to `bytes`, up to one page and only
-   * down to `rankMin` (a higher rank is older). The result includes their chunks and, once the scan
-   * is complete, the tags that they leave unused.
-   */
-  async victims(bytes: number, rankMin: number, since?: SinceScan): Promise<RecordRef[]> {
-    const space = this.#space;
-    const victims: RecordRef[] = [];
-    const unusedTagKeys: string[] = [];
-    let bytesLeft = bytes;
-    while (bytesLeft > 0 && victims.length + unusedTagKeys.length < space.limits.pageRecords) {
-      const victim = this.pool.take(rankMin, since?.revisions);
-      if (victim === undefined) break;
-      if (since?.isSpared(victim.key)) continue;
-      victims.push(victim, ...victim.chunks);
-      bytesLeft -= victim.bytes + bytesOf(victim.chunks);
-      for (const [path, token] of victim.tags ?? none) {
-        this.#tagReferences.remove(path);
-        if (!this.#isComplete || this.#tagReferences.isUsed(path)) continue;
-        const key = space.keys.prefix + path;
-        if (since?.isSpared(key)) continue;
-        unusedTagKeys.push(key);
-        bytesLeft -= space.costOf(key, token) + headerBytes;
-      }
-    }
-    const addTag = async (key: string): Promise<void> => {
-      const { record, revision } = await space.readVersioned(key);
-      if (record === undefined || revision > this.#setup.epoch) return;
-      victims.push({ key, revision, bytes: space.costOfRecord(key, record) });
-    };
-    await Promise.all(unusedTagKeys.map(addTag));
-    return victims;
+    this.candidates.isComplete = true;
   }
 
   /** Fills `#reads` from the access reports, and classifies the reports themselves. */
@@ -166,7 +108,7 @@ export class EvictionScan {
         const hashes = payloadOf(record) as string;
         const age = Math.max(0, this.#ageOf(report));
         for (let at = 0; at < hashes.length; at += accessHashDigits) {
-          this.#reads?.add(readBase36(hashes, at, accessHashDigits), age);
+          this.#reads.add(readBase36(hashes, at, accessHashDigits), age);
         }
         if (this.#isBeforeEpoch(report)) reports.push(report);
       }
@@ -203,13 +145,11 @@ export class EvictionScan {
 
   /** Adds an entry or a load lock, which occupies an entry's key while its value is being loaded. */
   #addValidEntry(entry: ScannedRecord, { tags, claim }: Links, chunks: readonly RecordRef[]): void {
-    for (const [path] of tags ?? none) this.#tagReferences.add(path);
+    this.candidates.addReferences(tags);
     if (!this.#isBeforeEpoch(entry)) return;
-    // A load lock is evicted last, because its load is still running.
-    const reads = this.#reads as RecentReads;
     const aging = claim
-      ? { age: 0, divisor: Infinity }
-      : reads.agingOf(this.#space.keys.accessHash(entry.key), this.#ageOf(entry));
+      ? loadLockAging
+      : this.#reads.agingOf(this.#space.keys.accessHash(entry.key), this.#ageOf(entry));
     this.#addCandidate(entry, aging, chunks, { tags, expiresAt: expiryOf(entry.record) });
   }
 
@@ -219,7 +159,7 @@ export class EvictionScan {
   }
 
   #addTag(tag: RecordRef): void {
-    const isUsed = this.#tagReferences.isUsed(this.#space.keys.pathOf(tag.key));
+    const isUsed = this.candidates.isTagUsed(this.#space.keys.pathOf(tag.key));
     // A writer may be about to reuse an unused tag, so it stays while there is space. No other
     // record can be as old as twice the epoch, so it is then the first to be evicted.
     if (!isUsed && this.#isBeforeEpoch(tag))
@@ -241,7 +181,7 @@ export class EvictionScan {
     chunks: readonly RecordRef[] = none,
     { tags, expiresAt }: Pick<Candidate, 'tags' | 'expiresAt'> = noEntry,
   ): void {
-    this.pool.add({ key, revision, bytes, chunks, tags, expiresAt, age, divisor });
+    this.candidates.pool.add({ key, revision, bytes, chunks, tags, expiresAt, age, divisor });
   }
 
   #isBeforeEpoch({ revision }: RecordRef): boolean {

@@ -46,6 +46,9 @@ export interface Aging {
   readonly divisor: number;
 }
 
+/** A load lock is evicted last, because its load is still running. */
+export const loadLockAging: Aging = { age: 0, divisor: Infinity };
+
 const largestUint32 = 2 ** 32 - 1;
 
 /** When the entries were last read. An _age_ is a number of store revisions. */

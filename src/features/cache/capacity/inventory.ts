@@ -15,14 +15,26 @@
  * The result is a lower bound on the live bytes. If a pass would evict at that size, the inventory
  * plans the same `Eviction`. Otherwise it ends, and the next pass measures the cache exactly.
  *
+ * Once the candidates of the pass are used up, the inventory ranks all its entries again. It knows
+ * the reads as well, because another handle has to reserve space to report its own.
+ *
  * The size limit does not depend on this measurement. An eviction raises `freed` only by records
  * that the counters still include and that are gone once it commits.
  */
 import type { Atomic } from '../../../for-features.ts';
 import { nowMs } from '../../shared/ambient.ts';
-import { expiryOf, linksOf, type StoredRecord, type TagLink } from '../format/record.ts';
+import {
+  expiryOf,
+  kindOf,
+  linksOf,
+  payloadOf,
+  type StoredRecord,
+  type TagLink,
+} from '../format/record.ts';
 import type { CacheSpace } from '../format/space.ts';
 import type { UsageCounters } from '../format/usage-counters.ts';
+import { Candidates } from './candidates.ts';
+import { chunksOf } from './chunked-values.ts';
 import {
   evictionTargetOf,
   evictionThresholdOf,
@@ -31,6 +43,7 @@ import {
   watermarks,
 } from './eviction-pass.ts';
 import type { Candidate } from './eviction-pool.ts';
+import { type Aging, agingDivisors, loadLockAging, Slots } from './hash-tables.ts';
 import { bytesOf, type RecordRef, readTagTokens, splitIntoRequests } from './records.ts';
 
 /** A record that a commit has stored. `bytes` is the space that was reserved for it. */
@@ -68,13 +81,6 @@ export interface Shortage {
   readonly isInUse: (key: string) => boolean;
 }
 
-interface KnownRecord {
-  readonly revision: number;
-  readonly bytes: number;
-  readonly chunkBytes: number;
-  readonly expiresAt: number;
-}
-
 /** A handle's list of the cache's entries. It is valid until the next eviction pass begins. */
 export class Inventory {
   readonly epoch: number;
@@ -82,17 +88,20 @@ export class Inventory {
   /** Set while the inventory can plan an eviction: after the pass, and unless one is outstanding. */
   #pass: PassResult | undefined;
   #hasEnded = false;
-  #hasCandidates = false;
+  /** The next victims. Unset until they are first needed. */
+  #candidates: Candidates | undefined;
+  /** The revision at which all ages are counted, and the revision of the handle's latest write. */
+  #rankedAt: number;
+  #writtenAt: number;
   /** The values that the shared counters have unless another handle has changed them. */
   #taken: number;
   #freed = 0;
-  /** By key, the entries that the pass left, and the entries and tags written since it began. */
-  readonly #records = new Map<string, KnownRecord>();
-  /** By path, the token that those entries expect of each of their tags. */
+  /** By key, the entries that the pass left, and those written since it began. */
+  readonly #entries = new Map<string, Candidate>();
+  /** By path, the tokens of their tags, and of the tags written since the pass began. */
   readonly #tagTokens = new Map<string, string>();
-  /** The entries that were read, and the tags that were used, since the pass began. */
-  readonly #usedKeys = new Set<string>();
-  #entryCount = 0;
+  /** The entries that were read, and the tags that were used, since `#rankedAt`. */
+  readonly #uses = new Map<string, Aging>();
   /** The size of the cache if nothing was removed without the inventory's knowledge. */
   #liveBytes = 0;
   /** The size of the overwritten records that `freed` does not include yet. */
@@ -102,6 +111,8 @@ export class Inventory {
   constructor(space: CacheSpace, { epoch, taken }: { epoch: number; taken: number }) {
     this.#space = space;
     this.epoch = epoch;
+    this.#rankedAt = epoch;
+    this.#writtenAt = epoch;
     this.#taken = taken;
   }
 
@@ -129,16 +140,25 @@ export class Inventory {
   /** Spares the entries that were read, or the tags that a commit has linked to. */
   onUsed(keys: Iterable<string>): void {
     if (this.#hasEnded) return;
-    for (const key of keys) this.#usedKeys.add(key);
+    const age = this.#rankedAt - this.#writtenAt;
+    for (const key of keys) {
+      this.#uses.set(key, { age, divisor: agingDivisors[this.#uses.has(key) ? 'often' : 'once'] });
+    }
     this.#limitMemory();
   }
 
   onWritten(records: Iterable<WrittenRecord>, revision: number): void {
     if (this.#hasEnded) return;
+    const space = this.#space;
+    const written = { age: this.#rankedAt - revision, divisor: 1 };
+    this.#writtenAt = Math.max(this.#writtenAt, revision);
     for (const { key, record, bytes } of records) {
-      const { tags, bytes: chunkBytes = 0 } = linksOf(record);
-      this.#liveBytes += bytes + chunkBytes;
-      this.#add(key, { revision, bytes, chunkBytes, expiresAt: expiryOf(record) }, tags);
+      const links = linksOf(record);
+      const [chunks, expiresAt] = [chunksOf(space, links), expiryOf(record)];
+      const { age, divisor } = links.claim ? loadLockAging : written;
+      this.#liveBytes += bytes + bytesOf(chunks);
+      this.#add({ key, revision, bytes, chunks, tags: links.tags, expiresAt, age, divisor });
+      if (kindOf(record) === 't') this.#expect([[space.keys.pathOf(key), `${payloadOf(record)}`]]);
     }
     this.#limitMemory();
   }
@@ -147,10 +167,9 @@ export class Inventory {
   async measure(): Promise<number> {
     const space = this.#space;
     // This waits until it is needed, because most inventories of a cache with several writers end first.
-    if (!this.#hasCandidates) {
-      for (const candidate of this.#pass?.scan.pool.candidates() ?? [])
-        this.#addCandidate(candidate);
-      this.#hasCandidates = true;
+    if (!this.#candidates) {
+      this.#candidates = this.#pass?.candidates;
+      for (const candidate of this.#candidates?.pool.candidates() ?? []) this.#add(candidate);
     }
     const [entryCount, tokens] = await Promise.all([
       space.store.count({ prefix: `${space.keys.prefix}e` }),
@@ -158,10 +177,10 @@ export class Inventory {
     ]);
     for (const [path, token] of this.#tagTokens) if (tokens.get(path) !== token) return 0;
     const now = nowMs();
-    let [liveBytes, missingCount] = [this.#liveBytes, this.#entryCount - entryCount];
-    for (const record of this.#records.values()) {
-      if (!hasExpired(record, now)) continue;
-      liveBytes -= record.bytes + record.chunkBytes;
+    let [liveBytes, missingCount] = [this.#liveBytes, this.#entries.size - entryCount];
+    for (const entry of this.#entries.values()) {
+      if (!hasExpired(entry, now)) continue;
+      liveBytes -= entry.bytes + bytesOf(entry.chunks);
       missingCount -= 1;
     }
     return missingCount > 0 ? 0 : liveBytes;
@@ -180,13 +199,13 @@ export class Inventory {
     if (!pass || !this.matches(usageCounters) || eviction.freed !== this.#freed) return undefined;
     if (liveBytes <= fullBytesOf(capacity, writeBytes)) return undefined;
     const targetBytes = evictionTargetOf({ capacity, writeBytes, newGrantBytes: writeBytes });
-    const victims = await this.#victims(pass, liveBytes - targetBytes, shortage);
+    const { victims, entryCount } = await this.#takeVictims(liveBytes - targetBytes, shortage);
     const freedBytes = bytesOf(victims) + this.#replacedBytes;
     const { high, low } = watermarks;
     const grantBytes = Math.floor(high * capacity) - (allocatedBytes - freedBytes);
     // A pass frees more, because it also finds the space that the inventory cannot account for.
     if (grantBytes < Math.max(writeBytes, ((high - low) / 2) * capacity)) return undefined;
-    const evictions = eviction.evictions + this.#remove(victims);
+    const evictions = eviction.evictions + entryCount;
     const freed = eviction.freed + freedBytes;
     [this.#freed, this.#replacedBytes] = [freed, 0];
     const space = this.#space;
@@ -213,46 +232,69 @@ export class Inventory {
     };
   }
 
-  async #victims(
-    { scan }: PassResult,
+  /** `entryCount` is the number of victims that are entries and have not expired. */
+  async #takeVictims(
     bytes: number,
-    { usageCounters, isInUse }: Shortage,
-  ): Promise<RecordRef[]> {
-    const { keys } = this.#space;
-    const since = {
-      revisions: usageCounters.revisionOf(keys.taken) - this.epoch,
-      isSpared: (key: string): boolean =>
-        (this.#records.get(key)?.revision ?? 0) > this.epoch ||
-        this.#usedKeys.has(key) ||
-        isInUse(key),
-    };
+    { capacity, isInUse }: Shortage,
+  ): Promise<{ victims: RecordRef[]; entryCount: number }> {
+    const isSpared = (key: string): boolean =>
+      (this.#entries.get(key)?.revision ?? 0) > this.#rankedAt ||
+      this.#uses.has(key) ||
+      isInUse(key);
     const victims: RecordRef[] = [];
-    for (let bytesLeft = bytes; bytesLeft > 0;) {
-      const page = await scan.victims(bytesLeft, 0, since);
-      if (page.length === 0) break;
+    let entryCount = 0;
+    for (let bytesLeft = bytes; bytesLeft > 0 && this.#candidates;) {
+      const since = { revisions: this.#writtenAt - this.#rankedAt, isSpared };
+      const page = await this.#candidates.victims(bytesLeft, 0, since);
+      if (page.length === 0 && since.revisions === 0) break;
+      if (page.length === 0) this.#candidates = this.#rank(capacity);
       victims.push(...page);
+      entryCount += this.#remove(page);
       bytesLeft -= bytesOf(page);
     }
-    return victims;
+    return { victims, entryCount };
   }
 
-  #addCandidate({ key, revision, bytes, chunks, tags, expiresAt }: Candidate): void {
-    if (this.#space.keys.letterOf(key) !== 'e') return;
-    this.#add(key, { revision, bytes, chunkBytes: bytesOf(chunks), expiresAt }, tags);
+  /**
+   * Makes all entries candidates, by their present age. Returns `undefined` if no entry uses one of
+   * the tags, which a pass would evict first.
+   */
+  #rank(capacity: number): Candidates | undefined {
+    const revision = this.#writtenAt;
+    const elapsed = revision - this.#rankedAt;
+    const slots = new Slots({ capacity, seed: revision });
+    const candidates = new Candidates(this.#space, revision, slots);
+    for (const entry of this.#entries.values()) {
+      const { age, divisor } = agingOf(entry, this.#uses.get(entry.key));
+      const ranked = { ...entry, age: age + elapsed, divisor };
+      this.#entries.set(entry.key, ranked);
+      candidates.pool.add(ranked);
+      candidates.addReferences(entry.tags);
+    }
+    candidates.isComplete = true;
+    this.#rankedAt = revision;
+    this.#uses.clear();
+    const hasUnusedTag = this.#tagTokens.keys().some((path) => !candidates.isTagUsed(path));
+    return hasUnusedTag ? undefined : candidates;
   }
 
   /** Adds a record whose size `#liveBytes` includes. Of two at one key, the later one remains. */
-  #add(key: string, record: KnownRecord, tags: readonly TagLink[] | undefined): void {
-    const other = this.#records.get(key);
+  #add(record: Candidate): void {
+    const { key, tags } = record;
+    if (this.#space.keys.letterOf(key) !== 'e') return;
+    const other = this.#entries.get(key);
     const replaced = other && other.revision > record.revision ? record : other;
     if (replaced) {
-      this.#liveBytes -= replaced.bytes + replaced.chunkBytes;
+      this.#liveBytes -= replaced.bytes + bytesOf(replaced.chunks);
       // Its chunks are deleted separately, which may fail, so only a pass can free their space.
       this.#replacedBytes += replaced.bytes;
-    } else if (this.#space.keys.letterOf(key) === 'e') this.#entryCount += 1;
+    }
     if (replaced === record) return;
-    this.#records.set(key, record);
-    if (tags === undefined) return;
+    this.#entries.set(key, record);
+    if (tags) this.#expect(tags);
+  }
+
+  #expect(tags: readonly TagLink[]): void {
     for (const [path, token] of tags) {
       this.#hasEnded ||= this.#tagTokens.getOrInsert(path, token) !== token;
     }
@@ -263,22 +305,28 @@ export class Inventory {
     const [{ keys }, now] = [this.#space, nowMs()];
     let evictions = 0;
     for (const { key, bytes } of victims) {
-      const record = this.#records.get(key);
-      if (record && !hasExpired(record, now)) evictions += 1;
+      const entry = this.#entries.get(key);
+      if (entry && !hasExpired(entry, now)) evictions += 1;
       this.#liveBytes -= bytes;
-      if (this.#records.delete(key)) this.#entryCount -= 1;
-      else this.#tagTokens.delete(keys.pathOf(key));
+      if (!this.#entries.delete(key)) this.#tagTokens.delete(keys.pathOf(key));
     }
     return evictions;
   }
 
   #limitMemory(): void {
-    const keyCount = this.#records.size + this.#tagTokens.size + this.#usedKeys.size;
+    const keyCount = this.#entries.size + this.#tagTokens.size + this.#uses.size;
     this.#hasEnded ||= keyCount > 2 * this.#space.limits.poolRecords;
   }
 }
 
-function hasExpired({ expiresAt }: KnownRecord, now: number): boolean {
+/** Returns how an entry ages, given its latest read since it was ranked. */
+function agingOf(entry: Aging, read: Aging | undefined): Aging {
+  if (read === undefined) return entry;
+  const divisor = entry.divisor > 1 ? Math.max(entry.divisor, agingDivisors.often) : read.divisor;
+  return { age: Math.min(entry.age, read.age), divisor };
+}
+
+function hasExpired({ expiresAt }: Candidate, now: number): boolean {
   return expiresAt !== 0 && expiresAt <= now;
 }
 
