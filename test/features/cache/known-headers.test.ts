@@ -106,7 +106,11 @@ test('a full cache of large values reads each value at most about once, and stay
   const cache = new StoreCache(wrapper, 'c', { bytesMax: 200_000 });
   const keys = keysOf('k', 300);
 
-  for (const key of keys) await setAll(cache, [key], 4_000);
+  for (const [at, key] of keys.entries()) {
+    await setAll(cache, [key], 4_000);
+    // Without a delete, the only writer would need no second scan.
+    if (at % 10 === 9) await cache.delete(key);
+  }
 
   // An entry that is written during a scan is remembered too, so none is read twice.
   t.true(read.length > 200 && read.length <= keys.length, `${read.length}`);

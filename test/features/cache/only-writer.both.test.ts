@@ -240,9 +240,10 @@ test.serial('tags that overwrites leave unused do not pile up @slow', async (t) 
   const { cache, write } = await fullCache(store);
   for (const tag of keysOf('t', 5)) await cache.set('key', 1, { tags: [tag] });
 
-  for (let batch = 0; batch < 80; batch += 1) await write();
+  for (let batch = 0; batch < 100; batch += 1) await write();
 
   t.is(await store.count({ prefix: 'balsa-cache/v1/c/t' }), 0);
+  await checkSize(store);
 });
 
 /** Each takes the place of sending an eviction. */

@@ -19,6 +19,11 @@ export interface SinceListing {
 
 const none: readonly never[] = [];
 
+/** Returns the size of a tag's record, or one byte less. */
+export function tagBytesOf(space: CacheSpace, key: string, token: string): number {
+  return space.costOf(key, token) + headerBytes;
+}
+
 export class Candidates {
   /** The revision at which the ages are counted. No later record is evicted. */
   readonly revision: number;
@@ -42,9 +47,14 @@ export class Candidates {
     for (const [path] of tags) this.#tagReferences.add(path);
   }
 
-  /** May return true for an unused tag, but never false for one that has a reference. */
-  isTagUsed(path: string): boolean {
-    return this.#tagReferences.isUsed(path);
+  /**
+   * Adds a tag, unless an entry refers to it. A writer may be about to reuse it, so it stays while
+   * there is space. No other record is as old as twice the revision, so it is then the first to go.
+   */
+  addIfUnused({ key, revision, bytes }: RecordRef): void {
+    if (this.#tagReferences.isUsed(this.#space.keys.pathOf(key))) return;
+    const aging = { age: 2 * this.revision, divisor: 1 };
+    this.pool.add({ key, revision, bytes, chunks: none, tags: undefined, expiresAt: 0, ...aging });
   }
 
   /**
@@ -69,7 +79,7 @@ export class Candidates {
         const key = space.keys.prefix + path;
         if (since?.isSpared(key)) continue;
         unusedTagKeys.push(key);
-        bytesLeft -= space.costOf(key, token) + headerBytes;
+        bytesLeft -= tagBytesOf(space, key, token);
       }
     }
     const addTag = async (key: string): Promise<void> => {

@@ -159,11 +159,7 @@ export class EvictionScan {
   }
 
   #addTag(tag: RecordRef): void {
-    const isUsed = this.candidates.isTagUsed(this.#space.keys.pathOf(tag.key));
-    // A writer may be about to reuse an unused tag, so it stays while there is space. No other
-    // record can be as old as twice the epoch, so it is then the first to be evicted.
-    if (!isUsed && this.#isBeforeEpoch(tag))
-      this.#addCandidate(tag, { age: 2 * this.#setup.epoch, divisor: 1 });
+    if (this.#isBeforeEpoch(tag)) this.candidates.addIfUnused(tag);
   }
 
   #addUnlinkedValue({ isPinned, records }: UnlinkedValue): void {

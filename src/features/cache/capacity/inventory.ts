@@ -33,7 +33,7 @@ import {
 } from '../format/record.ts';
 import type { CacheSpace } from '../format/space.ts';
 import type { UsageCounters } from '../format/usage-counters.ts';
-import { Candidates } from './candidates.ts';
+import { Candidates, tagBytesOf } from './candidates.ts';
 import { chunksOf } from './chunked-values.ts';
 import {
   evictionTargetOf,
@@ -255,11 +255,8 @@ export class Inventory {
     return { victims, entryCount };
   }
 
-  /**
-   * Makes all entries candidates, by their present age. Returns `undefined` if no entry uses one of
-   * the tags, which a pass would evict first.
-   */
-  #rank(capacity: number): Candidates | undefined {
+  /** Makes all entries candidates, by their present age. Unused tags come first, as in a pass. */
+  #rank(capacity: number): Candidates {
     const revision = this.#writtenAt;
     const elapsed = revision - this.#rankedAt;
     const slots = new Slots({ capacity, seed: revision });
@@ -271,11 +268,15 @@ export class Inventory {
       candidates.pool.add(ranked);
       candidates.addReferences(entry.tags);
     }
+    for (const [path, token] of this.#tagTokens) {
+      const key = this.#space.keys.prefix + path;
+      if (!this.#uses.has(key))
+        candidates.addIfUnused({ key, revision, bytes: tagBytesOf(this.#space, key, token) });
+    }
     candidates.isComplete = true;
     this.#rankedAt = revision;
     this.#uses.clear();
-    const hasUnusedTag = this.#tagTokens.keys().some((path) => !candidates.isTagUsed(path));
-    return hasUnusedTag ? undefined : candidates;
+    return candidates;
   }
 
   /** Adds a record whose size `#liveBytes` includes. Of two at one key, the later one remains. */
