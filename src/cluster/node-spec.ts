@@ -17,6 +17,7 @@ import { wallClockMs } from '../base/time/clock.ts';
 import { isAbsentMachine } from '../replica/node/absent-machine.ts';
 import type { NodeRecord } from '../replica/node/node-record.ts';
 import type { NodeStorage } from '../replica/node/node-storage.ts';
+import { type ReceiptPlaces, readSettled } from '../replica/node/receipt-file.ts';
 import type { InitialLimits } from '../storage/descriptions.ts';
 import { threadLimits } from './address-space.ts';
 import type { CorruptionMonitor } from './corruption-monitor.ts';
@@ -129,7 +130,7 @@ export function specOf(node: MemberNode, shared: SharedParts, options: ResolvedO
       ...(node.memory && recordTo === undefined && { partialBytesMin }),
       storeBytesMax: options.storeBytesMax,
       ...limitsBySize(options),
-      ...(isIncomplete && { isIncomplete }),
+      ...(isIncomplete && { isIncomplete, settled: data && readSettled(receiptPlacesOf(data)) }),
       ...(corruptionCheck && { corruptionCheck }),
       forwardsMax,
       patienceTicks: 2 * Math.ceil(options.electionTimeout.maxMs / options.tickMs),
@@ -163,6 +164,10 @@ export function runsMachines({ machines }: ResolvedOptions): boolean {
   return urls.length > 0 && !urls.some(isAbsentMachine);
 }
 
+function receiptPlacesOf({ clusterId, directories }: NodeDirectories): Omit<ReceiptPlaces, 'own'> {
+  return { clusterId, all: Object.values(directories) };
+}
+
 function sessionLimitsOf(options: ResolvedOptions): InitialLimits {
   const { sessionsMax, sessionTtlMs } = options;
   return { sessionsMax, serialWindowMax: serialWindowOf(options), sessionTtlMs };
@@ -194,7 +199,7 @@ function storageOf(
     claimFile: data?.claimFileOf(id),
     receipts:
       data && own && runsMachines(options)
-        ? { clusterId: data.clusterId, own: own.directory, all: Object.values(data.directories) }
+        ? { ...receiptPlacesOf(data), own: own.directory }
         : undefined,
     recorded: {
       limits: limitsToRecord(options),

@@ -8,7 +8,7 @@
  *
  * A leader's note of its pending entries has the same size, and the complement of the CRC's seed:
  *
- *     firstIndex f64 | term f64 | lastIndex f64 | boot u32 | 12 zero bytes | crc u32
+ *     firstIndex f64 | term f64 | lastIndex f64 | boot u32 | settledIndex f64 | 4 zero bytes | crc u32
  */
 import { crc32 } from '../base/runtime/builtins.ts';
 
@@ -39,6 +39,8 @@ export interface PendingEntries {
   readonly term: number;
   readonly firstIndex: number;
   readonly lastIndex: number;
+  /** The leader has applied the entries up to here, and the log has all their deferral markers. */
+  readonly settledIndex: number;
 }
 
 /** `boot` identifies the boot of the operating system during which the note was written. */
@@ -93,7 +95,8 @@ export function writePendingNote(note: PendingNote, bytes: Buffer, seed: number)
   bytes.writeDoubleLE(note.term, 8);
   bytes.writeDoubleLE(note.lastIndex, 16);
   bytes.writeUInt32LE(note.boot, 24);
-  bytes.fill(0, 28, crcAt);
+  bytes.writeDoubleLE(note.settledIndex, 28);
+  bytes.fill(0, 36, crcAt);
   bytes.writeUInt32LE(crc32(bytes.subarray(0, crcAt), ~seed >>> 0), crcAt);
 }
 
@@ -106,6 +109,7 @@ export function readPendingNote(bytes: Buffer, seed: number): PendingNote | unde
     term: bytes.readDoubleLE(at + 8),
     lastIndex: bytes.readDoubleLE(at + 16),
     boot: bytes.readUInt32LE(at + 24),
+    settledIndex: bytes.readDoubleLE(at + 28),
   };
 }
 

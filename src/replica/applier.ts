@@ -203,7 +203,7 @@ export class Applier {
         ((response: Uint8Array): void => {
           this.#parts.beforeResponse();
           const bytes = machine.withDiagnostics(response);
-          if (receipts?.hasUnstored) this.#heldResponses.push(() => send(bytes));
+          if (receipts) this.#heldResponses.push(() => send(bytes));
           else send(bytes);
         });
       this.#finishEntry(
@@ -224,7 +224,9 @@ export class Applier {
       storage: { log },
       machine,
       raft,
+      limits,
     } = this.#parts;
+    machine.deferrals.settled = limits.settled;
     const known = log.termAt(this.#readTo.index) === this.#readTo.term ? this.#readTo.index : 0;
     for (let index = Math.max(known, this.lastApplied) + 1; index <= log.lastIndex; index += 1) {
       if (raft.configurationAt(index)?.index !== index)
@@ -266,8 +268,9 @@ export class Applier {
   }
 
   #storeReceipts(receipts: NonNullable<ApplierParts['receipts']>): void {
-    const isResponding = this.#isAwaited || this.#parts.raft.role === 'leader';
-    receipts.endEntry(this.lastApplied + 1, { isResponding });
+    const [{ raft, machine }, index] = [this.#parts, this.lastApplied + 1];
+    const isResponding = this.#isAwaited || raft.role === 'leader';
+    receipts.endEntry(index, { isResponding, settledIndex: machine.deferrals.settledAt(index) });
     for (const send of this.#heldResponses.splice(0)) send();
   }
 

@@ -6,6 +6,7 @@
 
 import type { ActorId } from '../actor/space.ts';
 import type { Member, MemberTable } from '../base/memory/member-table.ts';
+import type { LogPosition } from '../protocol/receipt.ts';
 import type { Raft, RaftMembership, Ready } from '../raft/index.ts';
 import type { Receipts } from '../state-machine/receipts.ts';
 import type { StoreSettings } from '../state-machine/settings.ts';
@@ -57,6 +58,8 @@ export interface ReplicaLimits {
    * True if a custom state machine is missing, so the state must never be saved. Default: false.
    */
   readonly isIncomplete?: boolean;
+  /** If one is missing, the entry up to which the log has all deferral markers. Default: none. */
+  readonly settled?: LogPosition | undefined;
   /**
    * How often the nodes compare state digests, and when the first interval starts on their
    * monotonic clock. Default: never.

@@ -29,7 +29,6 @@ import { trackReserve } from './commands/reserve.ts';
 import { expire, nextExpiryMs } from './expiry.ts';
 import type { Publisher } from './publisher.ts';
 import { capacityFor, isResponseLong, ResponseMeter } from './sessions/deferral.ts';
-import { assertNeedsNoMarker } from './sessions/deferral-markers.ts';
 import { RecentCauses } from './sessions/recent-causes.ts';
 import type { Session } from './sessions/session.ts';
 import { currentRules } from './settings.ts';
@@ -231,15 +230,14 @@ export class EntryApplier {
   #followMarker(entry: OpenEntry): void {
     const { deferrals, machines } = this.#state;
     const applied = deferrals.appliedOf(entry.index, this.#reader);
-    if (applied !== undefined) {
-      entry.meter = new ResponseMeter(this.#state, this.#response, Infinity);
-      entry.meter.countMax = applied;
-    } else if (
-      entry.markerPolicy === 'always' &&
-      [...machines.values()].some((host) => host.isPlaceholder)
-    ) {
-      assertNeedsNoMarker(this.#reader, entry.index);
-    }
+    const isPlaceholder = machines.values().some((host) => host.isPlaceholder);
+    if (isPlaceholder && entry.session?.name === '')
+      deferrals.checkWithoutCode(this.#reader, entry, {
+        needsMarker: entry.markerPolicy === 'always',
+      });
+    if (applied === undefined) return;
+    entry.meter = new ResponseMeter(this.#state, this.#response, Infinity);
+    entry.meter.countMax = applied;
   }
 
   /** Finishes the response, caches it in the session, and publishes the changes to readers. */

@@ -54,6 +54,7 @@ export class Receipts {
   readonly #machines = new Map<string, Tracked>();
   #unstored: Receipt[] = [];
   #pending: PendingEntries | undefined;
+  #settledIndex = 0;
   /** The index of the snapshot from which this node's code has built its state. */
   #since: number;
   /** Whether the node has yet to apply the log that it started with. */
@@ -103,11 +104,6 @@ export class Receipts {
     return this.lastCommandIndex > 0 && !this.#isOfThisRun;
   }
 
-  /** Whether responses have to wait for `endEntry`. */
-  get hasUnstored(): boolean {
-    return this.#unstored.length > 0;
-  }
-
   /** Returns the settings with the checksums of this node's code. */
   stamped(settings: StoreSettings): StoreSettings {
     const machines = (settings.machines ?? []).map(([slot, name, version]): MachineStamp => {
@@ -120,7 +116,7 @@ export class Receipts {
   /** Notes that this node has proposed an entry. Call it before the entry is stored or sent. */
   recordProposal({ index, term }: LogPosition): void {
     const firstIndex = this.#pending?.term === term ? this.#pending.firstIndex : index;
-    this.#pending = { term, firstIndex, lastIndex: index };
+    this.#pending = { term, firstIndex, lastIndex: index, settledIndex: this.#settledIndex };
     this.#store.write([], this.#pending);
   }
 
@@ -167,15 +163,27 @@ export class Receipts {
     }
   }
 
-  /** Stores the receipts of the entry. `isResponding` is true if clients hear from this node. */
-  endEntry(index: number, { isResponding }: { readonly isResponding: boolean }): void {
+  /**
+   * Stores the receipts of the entry, which its responses have to wait for. `isResponding` is true
+   * if clients hear from this node. See `PendingEntries` for `settledIndex`.
+   */
+  endEntry(
+    index: number,
+    {
+      isResponding,
+      settledIndex,
+    }: { readonly isResponding: boolean; readonly settledIndex: number },
+  ): void {
+    this.#settledIndex = settledIndex;
     for (const { check } of this.#machines.values()) check.endEntry(index);
     if (this.#isReplaying && index >= this.#start.lastIndex) this.#endReplay();
     if (this.isChecking) return;
     if (isResponding) this.#addStates();
-    if (this.#unstored.length === 0) return;
-    if (this.#pending !== undefined && this.#pending.firstIndex <= index) {
-      this.#pending = { ...this.#pending, firstIndex: index + 1 };
+    const [pending, hasReceipts] = [this.#pending, this.#unstored.length > 0];
+    if (!hasReceipts && !(pending && isResponding && this.lastCommandIndex > 0)) return;
+    if (pending !== undefined) {
+      const firstIndex = Math.max(pending.firstIndex, hasReceipts ? index + 1 : 0);
+      this.#pending = { ...pending, firstIndex, settledIndex };
     }
     this.#store.write(this.#unstored, this.#pending);
     this.#unstored = [];

@@ -4,8 +4,8 @@
  * (`state-machine/receipts.ts`).
  *
  * A receipt is written before the response, so it survives the death of the process. The file is
- * never synced, and a write may fail, because only changed code needs receipts, and is rejected
- * without them.
+ * never synced, and a write may fail, because only changed code and the CLI need it, and both fail
+ * rather than guess without it.
  *
  * A process can also die between logging a command and applying it. To tell that from a lost
  * receipt, a leader's file ends with a note of its pending entries, which the next write overwrites:
@@ -23,7 +23,9 @@ import { crc32 } from '../../base/runtime/builtins.ts';
 import { bootId } from '../../base/system/node-machine.ts';
 import { wallClockMs } from '../../base/time/clock.ts';
 import {
+  type LogPosition,
   type PendingEntries,
+  type PendingNote,
   type Receipt,
   readPendingNote,
   readReceipts,
@@ -77,13 +79,9 @@ export class ReceiptFile implements Disposable {
 
   /** Returns all nodes' receipts for the entries after this node's snapshot, and the last note. */
   read(): { receipts: Receipt[]; pending: PendingEntries | undefined } {
-    const files = this.places.all.flatMap(
-      (directory) => tryOrUndefined(() => [bytesIn(join(directory, fileName))]) ?? [],
-    );
+    const { files, note } = readFiles(this.places);
     const after = this.#snapshotIndex();
     const receipts = files.flatMap((bytes) => [...readReceipts(bytes, this.#seed, after)]);
-    const notes = files.flatMap((bytes) => readPendingNote(bytes, this.#seed) ?? []);
-    const [note] = notes.sort((a, b) => b.term - a.term);
     const isTrusted = note !== undefined && Math.abs(note.boot - this.#boot) <= bootError;
     return { receipts, pending: isTrusted ? note : undefined };
   }
@@ -149,6 +147,27 @@ export class ReceiptFile implements Disposable {
     nodeFileSystem.rename(draftPath, this.#path, { throws: true });
     this.#hasNote = false;
   }
+}
+
+/**
+ * Returns the entry up to which the log has all deferral markers. A note of an earlier boot is good
+ * enough for this, because an outdated one only names an earlier entry.
+ */
+export function readSettled(places: Omit<ReceiptPlaces, 'own'>): LogPosition | undefined {
+  const { note } = readFiles(places);
+  return note && { index: note.settledIndex, term: note.term };
+}
+
+/** Reads the files of all nodes, and the note of the last leader. */
+function readFiles({ all, clusterId }: Omit<ReceiptPlaces, 'own'>): {
+  files: Buffer[];
+  note: PendingNote | undefined;
+} {
+  const files = all.flatMap(
+    (directory) => tryOrUndefined(() => [bytesIn(join(directory, fileName))]) ?? [],
+  );
+  const notes = files.flatMap((bytes) => readPendingNote(bytes, crc32(clusterId)) ?? []);
+  return { files, note: notes.sort((a, b) => b.term - a.term)[0] };
 }
 
 /** Returns the id of this boot on Linux, and elsewhere its time in seconds since 1970. */

@@ -8,18 +8,23 @@
  * how many commands were applied. A node with a placeholder looks ahead in the log for these
  * markers. On other nodes they have no effect on the state.
  *
- * The batch that follows a deferral is likely to be deferred again, so it always gets a marker. If
- * the process was killed before that marker was logged, a placeholder throws rather than guess.
+ * A process can be killed before it has logged a marker. The leader therefore notes on disk up to
+ * which entry the log has all markers, which makes those entries _settled_ (`../receipts.ts`). In
+ * any other entry, a placeholder throws rather than apply a write that follows a command of the same
+ * client, unless the client had confirmed that command's response or the batch has a marker.
  *
- * One case cannot be detected. Nothing in the log announces the first deferral of a burst, so if
- * the process was killed before that marker was logged, a placeholder applies the whole batch,
- * including the writes that were deferred and never acknowledged.
+ * Before format 9 there was no such note. For those entries, a placeholder relies on the rule that
+ * the batch after a deferral always gets a marker, and cannot detect the first deferral of a burst.
  */
 import { RaftError } from '../../base/errors.ts';
 import { BatchReader } from '../../protocol/batch-reader.ts';
 import { BatchWriter } from '../../protocol/batch-writer.ts';
 import type { ByteRange } from '../../protocol/bytes.ts';
 import { type BatchStamp, batchHeaderBytes, op } from '../../protocol/command.ts';
+import type { LogPosition } from '../../protocol/receipt.ts';
+
+/** The first rules version whose leaders note which entries are settled. */
+const settlingRules = 9;
 
 type Marker = readonly [index: number, clientId: number, firstSerial: number, applied: number];
 
@@ -28,12 +33,16 @@ type Marker = readonly [index: number, clientId: number, firstSerial: number, ap
  * whichever node is the leader can log them.
  */
 export class DeferralMarkers {
+  /** For a placeholder: the last settled entry, with the term of the leader that noted it. */
+  settled: LogPosition | undefined;
   /** The markers that this node has created, but not yet applied from the log. */
   readonly #unlogged = new Map<string, Marker>();
   /** The markers in `#unlogged` that have not been proposed yet. */
   readonly #unproposed = new Map<string, Marker>();
   /** The number of applied commands for each marker that `readAhead` has found. */
   readonly #ahead = new Map<string, number>();
+  /** For a placeholder: by client, the first serial number of its last batch with a command. */
+  readonly #lastCommands = new Map<number, number>();
 
   get hasPending(): boolean {
     return this.#unproposed.size > 0;
@@ -44,6 +53,12 @@ export class DeferralMarkers {
     if (this.#ahead.has(nameOf(marker))) return;
     this.#unlogged.set(nameOf(marker), marker);
     this.#unproposed.set(nameOf(marker), marker);
+  }
+
+  /** Returns the last settled entry, given that all entries up to `index` have been applied. */
+  settledAt(index: number): number {
+    const [unloggedIndex = index + 1] = this.#unlogged.values().next().value ?? [];
+    return unloggedIndex - 1;
   }
 
   /** Returns a batch to propose for each pending marker, and considers them proposed. */
@@ -84,26 +99,39 @@ export class DeferralMarkers {
     if (this.#ahead.size === 0) return undefined;
     return this.#ahead.get(nameOf([index, clientId, firstSerial]));
   }
+
+  /**
+   * Throws if a placeholder cannot know whether a write of the batch takes effect. `needsMarker` is
+   * true if the batch follows a deferral. Leaves the reader before the first command.
+   */
+  checkWithoutCode(
+    batch: BatchReader,
+    { index, term }: LogPosition,
+    { needsMarker }: { readonly needsMarker: boolean },
+  ): void {
+    const { settled } = this;
+    const isSettled = settled !== undefined && index <= settled.index && term <= settled.term;
+    const isUnsettled = batch.format >= settlingRules && !isSettled;
+    const isInDoubt = (isUnsettled || needsMarker) && this.appliedOf(index, batch) === undefined;
+    const lastCommand = this.#lastCommands.get(batch.clientId) ?? -1;
+    let hasResults = isUnsettled && lastCommand >= batch.lowestSerial;
+    while (batch.nextCommand()) {
+      if (batch.op === op.command) {
+        hasResults = true;
+        this.#lastCommands.set(batch.clientId, batch.firstSerial);
+      } else if (isInDoubt && hasResults && batch.op !== op.once) throw needsCodeError(index);
+    }
+    batch.rewind();
+  }
 }
 
-/**
- * Throws if a placeholder cannot apply the batch without a marker, because an operation that may
- * change keys follows a custom state machine's command. Leaves the reader before the first command.
- */
-export function assertNeedsNoMarker(batch: BatchReader, index: number): void {
-  let hasResults = false;
-  while (batch.nextCommand()) {
-    if (batch.op === op.command) hasResults = true;
-    else if (hasResults && batch.op !== op.once) {
-      const message =
-        `Log entry ${index} cannot be replayed without the application's custom state machine. ` +
-        'The application exited while that state machine was returning many large results, so ' +
-        "only its code can determine which of the entry's writes take effect. Start the " +
-        'application, and repeat this command while it is running.';
-      throw new RaftError('RAFT_WRONG_MACHINE', message, { details: { index } });
-    }
-  }
-  batch.rewind();
+function needsCodeError(index: number): RaftError {
+  const message =
+    `Log entry ${index} cannot be replayed without the application's custom state machine. ` +
+    'The application exited with writes in progress behind commands of that state machine, and ' +
+    'only its code can determine which of them take effect. Start the application, and repeat ' +
+    'this command while it is running.';
+  return new RaftError('RAFT_WRONG_MACHINE', message, { details: { index } });
 }
 
 function nameOf([index, clientId, firstSerial]: readonly number[]): string {

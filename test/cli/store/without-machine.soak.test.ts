@@ -56,6 +56,15 @@ function killedPlace(t, program: string, { killAt = 0, ...options }) {
 const burst = `await Promise.all(Array.from({ length: 30 }, (_, at) =>
   [cluster.submit(500_000, at % 9 ? {} : { once: 'k' + at }), cluster.increment('sum')]).flat())`;
 
+/** This write goes into a batch of its own, which is sent before the first has a response. */
+const later = `new Promise(setImmediate).then(() => cluster.increment('sum'))`;
+
+/** `killAt` counts the commands, and `sum` is the value after the application has reopened. */
+const kills = {
+  'in the first batch of a burst': { program: burst, killAt: 3, sum: 8 },
+  'in a later batch of a burst': { program: burst, killAt: 12, sum: 17 },
+};
+
 for (const size of [1, 3]) {
   test.serial(
     `after the application is killed, the CLI sees each postponed write applied exactly once (cluster size ${size})`,
@@ -73,25 +82,46 @@ for (const size of [1, 3]) {
   );
 
   test.serial(
-    `if the application is killed partway through a batch, the CLI fails with RAFT_WRONG_MACHINE until the application has reopened the store (cluster size ${size})`,
+    `the CLI reads acknowledged writes that were sent together with a command (cluster size ${size})`,
     async (t) => {
-      const place = killedPlace(t, burst, { size, killAt: 12 });
+      const program = `await Promise.all([cluster.submit(10), cluster.increment('sum'), ${later}])`;
 
-      for (const words of [
-        ['get', 'sum'],
-        ['set', 'sum', '0'],
-      ]) {
-        const { stdout, stderr } = await place.run(...words);
-        t.is(stdout, '');
-        t.regex(stderr, /^balsa: RAFT_WRONG_MACHINE: .*Start the application/);
-      }
-      await using cluster = await place.open();
-      t.like(await place.run('get', 'sum'), { stdout: '17\n', stderr: '' });
-      await cluster.close();
-
-      t.like(await place.run('get', 'sum'), { stdout: '17\n', stderr: '' });
+      t.like(await killedPlace(t, program, { size }).run('get', 'sum'), { stdout: '2\n' });
     },
   );
+
+  test.serial(
+    `the CLI reads writes that preceded the command in which the application was killed (cluster size ${size})`,
+    async (t) => {
+      const program = `await cluster.submit(10);
+        await Promise.all([cluster.increment('sum'), cluster.submit(10)])`;
+      const place = killedPlace(t, program, { size, killAt: 2 });
+
+      t.like(await place.run('get', 'sum'), { stdout: '1\n', stderr: '' });
+    },
+  );
+
+  for (const [when, { program, killAt, sum }] of Object.entries(kills))
+    test.serial(
+      `if the application is killed ${when}, the CLI fails with RAFT_WRONG_MACHINE until the application has reopened the store (cluster size ${size})`,
+      async (t) => {
+        const place = killedPlace(t, program, { size, killAt });
+
+        for (const words of [
+          ['get', 'sum'],
+          ['set', 'sum', '0'],
+        ]) {
+          const { stdout, stderr } = await place.run(...words);
+          t.is(stdout, '');
+          t.regex(stderr, /^balsa: RAFT_WRONG_MACHINE: .*Start the application/);
+        }
+        await using cluster = await place.open();
+        t.like(await place.run('get', 'sum'), { stdout: `${sum}\n`, stderr: '' });
+        await cluster.close();
+
+        t.like(await place.run('get', 'sum'), { stdout: `${sum}\n`, stderr: '' });
+      },
+    );
 }
 
 test.serial(
