@@ -103,6 +103,23 @@ for (const [name, optionsOf] of Object.entries(workloads)) {
   });
 }
 
+for (const codec of ['balsa', 'json']) {
+  test.serial(
+    `a cache stays full after thousands of tags have left it (${codec}) @slow`,
+    async (t) => {
+      const store = await storeOf(t, { codec });
+      const cache = cacheOf(store, 20_000);
+
+      for (const batch of keysOf('', 1_000)) {
+        await Promise.all(keysOf(`${batch}/`, 5).map((key) => cache.set(key, 1, { tags: [key] })));
+      }
+
+      const { bytes } = await cache.stats();
+      t.true(bytes > 0.78 * 20_000, `The cache has shrunk to ${bytes} bytes.`);
+    },
+  );
+}
+
 test.serial('the space of replaced load locks is reclaimed without a pass @slow', async (t) => {
   const { cache, counts } = observedHandle(await storeOf(t));
 

@@ -3,7 +3,7 @@
  * with the tags that no other entry uses. A scan of the store finds the candidates
  * (`eviction-scan.ts`), or the cache's only writer lists them from memory (`inventory.ts`).
  */
-import { headerBytes, type TagLink } from '../format/record.ts';
+import { recordOf, type TagLink } from '../format/record.ts';
 import type { CacheSpace } from '../format/space.ts';
 import { EvictionPool } from './eviction-pool.ts';
 import { type Slots, TagReferences } from './hash-tables.ts';
@@ -19,9 +19,8 @@ export interface SinceListing {
 
 const none: readonly never[] = [];
 
-/** Returns the size of a tag's record, or one byte less. */
 export function tagBytesOf(space: CacheSpace, key: string, token: string): number {
-  return space.costOf(key, token) + headerBytes;
+  return space.costOfRecord(key, recordOf({ kind: 't', expiresAt: 0, payload: token }));
 }
 
 export class Candidates {

@@ -16,7 +16,7 @@
  * plans the same `Eviction`. Otherwise it ends, and the next pass measures the cache exactly.
  *
  * Once the candidates of the pass are used up, the inventory ranks all its entries again. It knows
- * the reads as well, because another handle has to reserve space to report its own.
+ * all reported reads, because another handle's report reserves space, which ends the inventory.
  *
  * The size limit does not depend on this measurement. An eviction raises `freed` only by records
  * that the counters still include and that are gone once it commits.
@@ -75,11 +75,16 @@ export interface Shortage {
   readonly capacity: number;
   /** The size of the commit that needs space. */
   readonly writeBytes: number;
+  /** The part of the handle's grant that it has not used. */
+  readonly unusedBytes: number;
   /** The result of `Inventory.measure`. */
   readonly liveBytes: number;
   /** Whether the commit uses the key, or the handle has an unreported hit on it. */
   readonly isInUse: (key: string) => boolean;
 }
+
+/** A pass is due when this share of the capacity is taken by neither entries nor tags. */
+const otherShareMax = 1 / 64;
 
 /** A handle's list of the cache's entries. It is valid until the next eviction pass begins. */
 export class Inventory {
@@ -104,7 +109,7 @@ export class Inventory {
   readonly #uses = new Map<string, Aging>();
   /** The size of the cache if nothing was removed without the inventory's knowledge. */
   #liveBytes = 0;
-  /** The size of the overwritten records that `freed` does not include yet. */
+  /** The reserved space that no record takes, such as that of overwritten ones, until it is freed. */
   #replacedBytes = 0;
 
   /** `taken` is the value of the counter before the epoch began. */
@@ -153,12 +158,19 @@ export class Inventory {
     const written = { age: this.#rankedAt - revision, divisor: 1 };
     this.#writtenAt = Math.max(this.#writtenAt, revision);
     for (const { key, record, bytes } of records) {
+      if (kindOf(record) === 't') {
+        // A tag is evicted at its exact size, which is less than its reservation.
+        const exactBytes = space.costOfRecord(key, record);
+        this.#liveBytes += exactBytes;
+        this.#replacedBytes += bytes - exactBytes;
+        this.#expect([[space.keys.pathOf(key), `${payloadOf(record)}`]]);
+        continue;
+      }
       const links = linksOf(record);
       const [chunks, expiresAt] = [chunksOf(space, links), expiryOf(record)];
       const { age, divisor } = links.claim ? loadLockAging : written;
       this.#liveBytes += bytes + bytesOf(chunks);
       this.#add({ key, revision, bytes, chunks, tags: links.tags, expiresAt, age, divisor });
-      if (kindOf(record) === 't') this.#expect([[space.keys.pathOf(key), `${payloadOf(record)}`]]);
     }
     this.#limitMemory();
   }
@@ -235,7 +247,7 @@ export class Inventory {
   /** `entryCount` is the number of victims that are entries and have not expired. */
   async #takeVictims(
     bytes: number,
-    { capacity, isInUse }: Shortage,
+    { capacity, usageCounters, unusedBytes, isInUse }: Shortage,
   ): Promise<{ victims: RecordRef[]; entryCount: number }> {
     const isSpared = (key: string): boolean =>
       (this.#entries.get(key)?.revision ?? 0) > this.#rankedAt ||
@@ -246,13 +258,29 @@ export class Inventory {
     for (let bytesLeft = bytes; bytesLeft > 0 && this.#candidates;) {
       const since = { revisions: this.#writtenAt - this.#rankedAt, isSpared };
       const page = await this.#candidates.victims(bytesLeft, 0, since);
-      if (page.length === 0 && since.revisions === 0) break;
-      if (page.length === 0) this.#candidates = this.#rank(capacity);
+      if (page.length === 0) {
+        // The rest are reports of hits, or space that only a pass can reclaim.
+        const knownBytes =
+          this.#knownBytes() + bytesOf(victims) + unusedBytes + this.#replacedBytes;
+        const otherBytes = usageCounters.allocatedBytes - knownBytes;
+        if (since.revisions === 0 || otherBytes > otherShareMax * capacity) break;
+        this.#candidates = this.#rank(capacity);
+      }
       victims.push(...page);
       entryCount += this.#remove(page);
       bytesLeft -= bytesOf(page);
     }
     return { victims, entryCount };
+  }
+
+  /** Adds up the sizes of the entries and their tags. */
+  #knownBytes(): number {
+    const space = this.#space;
+    let sum = 0;
+    for (const { bytes, chunks } of this.#entries.values()) sum += bytes + bytesOf(chunks);
+    for (const [path, token] of this.#tagTokens)
+      sum += tagBytesOf(space, space.keys.prefix + path, token);
+    return sum;
   }
 
   /** Makes all entries candidates, by their present age. Unused tags come first, as in a pass. */

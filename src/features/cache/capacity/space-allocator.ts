@@ -290,9 +290,9 @@ export class SpaceAllocator {
       !this.#needsStateUpdate(usageCounters) &&
       !this.isTooLarge(Math.max(writeBytes, entryBytes), capacity);
     const isInUse = (key: string): boolean => request.has(key) || hits.has(key);
-    const eviction =
-      canPlan &&
-      (await inventory.plan({ usageCounters, capacity, writeBytes, liveBytes, isInUse }));
+    const unusedBytes = this.#grant.epoch === inventory.epoch ? this.#grant.bytes : 0;
+    const shortage = { usageCounters, capacity, writeBytes, unusedBytes, liveBytes, isInUse };
+    const eviction = canPlan && (await inventory.plan(shortage));
     if (!eviction) this.#inventory = undefined;
     else if (request.carry(eviction)) return eviction;
     else if (await eviction.commit()) this.#onEvicted(eviction, inventory.epoch);
