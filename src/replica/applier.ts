@@ -226,7 +226,7 @@ export class Applier {
       raft,
       limits,
     } = this.#parts;
-    machine.deferrals.settled = limits.settled;
+    machine.deferrals.settled = limits.settled ?? [];
     const known = log.termAt(this.#readTo.index) === this.#readTo.term ? this.#readTo.index : 0;
     for (let index = Math.max(known, this.lastApplied) + 1; index <= log.lastIndex; index += 1) {
       if (raft.configurationAt(index)?.index !== index)
@@ -244,6 +244,7 @@ export class Applier {
     const membership = raft.configurationAt(index);
     if (membership?.index !== index) return false;
     machine.membership = membership;
+    if (machine.machines.size > 0) machine.deferrals.addSettling(index);
     this.#finishEntry(0);
     return true;
   }

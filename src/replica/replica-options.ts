@@ -58,8 +58,8 @@ export interface ReplicaLimits {
    * True if a custom state machine is missing, so the state must never be saved. Default: false.
    */
   readonly isIncomplete?: boolean;
-  /** If one is missing, the entry up to which the log has all deferral markers. Default: none. */
-  readonly settled?: LogPosition | undefined;
+  /** If one is missing, entries up to which the log has all deferral markers. Default: none. */
+  readonly settled?: readonly LogPosition[] | undefined;
   /**
    * How often the nodes compare state digests, and when the first interval starts on their
    * monotonic clock. Default: never.

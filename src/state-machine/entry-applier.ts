@@ -29,6 +29,7 @@ import { trackReserve } from './commands/reserve.ts';
 import { expire, nextExpiryMs } from './expiry.ts';
 import type { Publisher } from './publisher.ts';
 import { capacityFor, isResponseLong, ResponseMeter } from './sessions/deferral.ts';
+import { settlingRules } from './sessions/deferral-markers.ts';
 import { RecentCauses } from './sessions/recent-causes.ts';
 import type { Session } from './sessions/session.ts';
 import { currentRules } from './settings.ts';
@@ -216,7 +217,8 @@ export class EntryApplier {
     // A batch that waits behind a deferred one needs no marker: every node can work that out.
     if (machines.size === 0 || entry.session?.isDeferred !== false) entry.markerPolicy = 'never';
     else {
-      entry.markerPolicy = wasDeferred && batch.format >= submitRules ? 'always' : 'if-deferred';
+      const isAlways = wasDeferred && batch.format >= submitRules && batch.format < settlingRules;
+      entry.markerPolicy = isAlways ? 'always' : 'if-deferred';
       this.#followMarker(entry);
     }
     this.#response.begin();
@@ -260,16 +262,19 @@ export class EntryApplier {
     const usesSerial = count > 0 && !(identity && this.#state.hasLostLock);
     if (session && usesSerial) this.#state.sessions.keep(session, firstSerial, response);
     if (session && applied > 0 && applied < count) this.#deferRest(session, applied, entry.index);
-    if (
-      entry.markerPolicy === 'always' ||
-      (entry.markerPolicy === 'if-deferred' && applied < count)
-    ) {
-      this.#state.deferrals.add(entry.index, batch, applied);
-    }
+    if (session && entry.markerPolicy !== 'never') this.#recordMarker(entry, session, applied);
     if (count === 1 && internalOps.includes(batch.op)) entry.commands -= 1;
     entry.response = response;
     entry.stage = 'respond';
     return this.#publisher.publish();
+  }
+
+  #recordMarker(entry: OpenEntry, { name, byteLength }: Session, applied: number): void {
+    const [batch, { deferrals, sessions, bounds }] = [this.#reader, this.#state];
+    const sizes = { ownBytes: byteLength, allBytes: sessions.allBytes };
+    if (name === '') deferrals.checkCrowding(batch, entry, sizes, bounds);
+    if (entry.markerPolicy === 'always' || applied < batch.count)
+      deferrals.add(entry.index, batch, applied);
   }
 
   /**

@@ -79,7 +79,8 @@ export class ReceiptFile implements Disposable {
 
   /** Returns all nodes' receipts for the entries after this node's snapshot, and the last note. */
   read(): { receipts: Receipt[]; pending: PendingEntries | undefined } {
-    const { files, note } = readFiles(this.places);
+    const { files, notes } = readFiles(this.places);
+    const [note] = notes.sort((a, b) => b.term - a.term);
     const after = this.#snapshotIndex();
     const receipts = files.flatMap((bytes) => [...readReceipts(bytes, this.#seed, after)]);
     const isTrusted = note !== undefined && Math.abs(note.boot - this.#boot) <= bootError;
@@ -150,24 +151,22 @@ export class ReceiptFile implements Disposable {
 }
 
 /**
- * Returns the entry up to which the log has all deferral markers. A note of an earlier boot is good
- * enough for this, because an outdated one only names an earlier entry.
+ * Returns the last settled entry of each leader's note. A new leader may have applied less than the
+ * previous one. A note of an earlier boot is good enough, because it only names an earlier entry.
  */
-export function readSettled(places: Omit<ReceiptPlaces, 'own'>): LogPosition | undefined {
-  const { note } = readFiles(places);
-  return note && { index: note.settledIndex, term: note.term };
+export function readSettled(places: Omit<ReceiptPlaces, 'own'>): LogPosition[] {
+  return readFiles(places).notes.map(({ settledIndex, term }) => ({ index: settledIndex, term }));
 }
 
-/** Reads the files of all nodes, and the note of the last leader. */
 function readFiles({ all, clusterId }: Omit<ReceiptPlaces, 'own'>): {
   files: Buffer[];
-  note: PendingNote | undefined;
+  notes: PendingNote[];
 } {
   const files = all.flatMap(
     (directory) => tryOrUndefined(() => [bytesIn(join(directory, fileName))]) ?? [],
   );
   const notes = files.flatMap((bytes) => readPendingNote(bytes, crc32(clusterId)) ?? []);
-  return { files, note: notes.sort((a, b) => b.term - a.term)[0] };
+  return { files, notes };
 }
 
 /** Returns the id of this boot on Linux, and elsewhere its time in seconds since 1970. */

@@ -8,13 +8,13 @@
  * how many commands were applied. A node with a placeholder looks ahead in the log for these
  * markers. On other nodes they have no effect on the state.
  *
- * A process can be killed before it has logged a marker. The leader therefore notes on disk up to
- * which entry the log has all markers, which makes those entries _settled_ (`../receipts.ts`). In
- * any other entry, a placeholder throws rather than apply a write that follows a command of the same
- * client, unless the client had confirmed that command's response or the batch has a marker.
+ * A process can be killed before it has logged a marker. An entry is _settled_ once the log has all
+ * markers up to it, and the leader notes the last such entry on disk (`protocol/receipt.ts`). A
+ * membership change may delete that note, so it is followed by a marker that says the same. If a
+ * batch is not settled, has no marker, and could have been deferred, a placeholder throws.
  *
- * Before format 9 there was no such note. For those entries, a placeholder relies on the rule that
- * the batch after a deferral always gets a marker, and cannot detect the first deferral of a burst.
+ * Before format 9 there was no note. Instead, the batch after a deferral always got a marker. The
+ * first deferral of a burst cannot be detected in such a log.
  */
 import { RaftError } from '../../base/errors.ts';
 import { BatchReader } from '../../protocol/batch-reader.ts';
@@ -22,9 +22,13 @@ import { BatchWriter } from '../../protocol/batch-writer.ts';
 import type { ByteRange } from '../../protocol/bytes.ts';
 import { type BatchStamp, batchHeaderBytes, op } from '../../protocol/command.ts';
 import type { LogPosition } from '../../protocol/receipt.ts';
+import type { ResponseLimits } from './response-limits.ts';
 
 /** The first rules version whose leaders note which entries are settled. */
-const settlingRules = 9;
+export const settlingRules = 9;
+
+/** The size of the largest result of a state machine. */
+const largestResultBytes = 8 << 20;
 
 type Marker = readonly [index: number, clientId: number, firstSerial: number, applied: number];
 
@@ -33,32 +37,43 @@ type Marker = readonly [index: number, clientId: number, firstSerial: number, ap
  * whichever node is the leader can log them.
  */
 export class DeferralMarkers {
-  /** For a placeholder: the last settled entry, with the term of the leader that noted it. */
-  settled: LogPosition | undefined;
+  /** For a placeholder: settled entries, each with the term of the leader that noted it. */
+  settled: readonly LogPosition[] = [];
   /** The markers that this node has created, but not yet applied from the log. */
   readonly #unlogged = new Map<string, Marker>();
   /** The markers in `#unlogged` that have not been proposed yet. */
   readonly #unproposed = new Map<string, Marker>();
   /** The number of applied commands for each marker that `readAhead` has found. */
   readonly #ahead = new Map<string, number>();
-  /** For a placeholder: by client, the first serial number of its last batch with a command. */
+  /** The last entry that is settled according to those markers. */
+  #settledIndex = 0;
+  /** For a placeholder: the serial number of each client's last unconfirmed batch with a command. */
   readonly #lastCommands = new Map<number, number>();
 
   get hasPending(): boolean {
     return this.#unproposed.size > 0;
   }
 
-  add(index: number, { clientId, firstSerial }: BatchStamp, applied: number): void {
+  add(
+    index: number,
+    { clientId, firstSerial }: Omit<BatchStamp, 'lowestSerial'>,
+    applied: number,
+  ): void {
     const marker = [index, clientId, firstSerial, applied] as const;
     if (this.#ahead.has(nameOf(marker))) return;
     this.#unlogged.set(nameOf(marker), marker);
     this.#unproposed.set(nameOf(marker), marker);
   }
 
+  /** Adds a marker for no client, which settles the entry because markers are logged in order. */
+  addSettling(index: number): void {
+    this.add(index, { clientId: 0, firstSerial: 0 }, 0);
+  }
+
   /** Returns the last settled entry, given that all entries up to `index` have been applied. */
   settledAt(index: number): number {
-    const [unloggedIndex = index + 1] = this.#unlogged.values().next().value ?? [];
-    return unloggedIndex - 1;
+    for (const [at, clientId] of this.#unlogged.values()) if (clientId !== 0) return at - 1;
+    return index;
   }
 
   /** Returns a batch to propose for each pending marker, and considers them proposed. */
@@ -91,6 +106,8 @@ export class DeferralMarkers {
     while (reader.nextBatch()) {
       if (reader.clientId !== 0 || !reader.nextCommand() || reader.op !== op.deferral) continue;
       this.#ahead.set(nameIn(reader), reader.argument(3));
+      if (reader.argument(1) === 0)
+        this.#settledIndex = Math.max(this.#settledIndex, reader.argument(0));
     }
   }
 
@@ -101,36 +118,59 @@ export class DeferralMarkers {
   }
 
   /**
-   * Throws if a placeholder cannot know whether a write of the batch takes effect. `needsMarker` is
-   * true if the batch follows a deferral. Leaves the reader before the first command.
+   * Throws if a placeholder cannot know whether a write of the batch takes effect, because it follows
+   * a command of the same client. `needsMarker` is true if the batch is from before format 9 and
+   * follows a deferral. Leaves the reader before the first command.
    */
   checkWithoutCode(
     batch: BatchReader,
-    { index, term }: LogPosition,
+    entry: LogPosition,
     { needsMarker }: { readonly needsMarker: boolean },
   ): void {
-    const { settled } = this;
-    const isSettled = settled !== undefined && index <= settled.index && term <= settled.term;
-    const isUnsettled = batch.format >= settlingRules && !isSettled;
-    const isInDoubt = (isUnsettled || needsMarker) && this.appliedOf(index, batch) === undefined;
-    const lastCommand = this.#lastCommands.get(batch.clientId) ?? -1;
-    let hasResults = isUnsettled && lastCommand >= batch.lowestSerial;
+    const { clientId, firstSerial, lowestSerial } = batch;
+    if ((this.#lastCommands.get(clientId) ?? 0) < lowestSerial) this.#lastCommands.delete(clientId);
+    const isUnsettled = this.#isUnsettled(batch, entry);
+    const isInDoubt =
+      isUnsettled || (needsMarker && this.appliedOf(entry.index, batch) === undefined);
+    let hasResults = isUnsettled && this.#lastCommands.has(clientId);
     while (batch.nextCommand()) {
       if (batch.op === op.command) {
         hasResults = true;
-        this.#lastCommands.set(batch.clientId, batch.firstSerial);
-      } else if (isInDoubt && hasResults && batch.op !== op.once) throw needsCodeError(index);
+        this.#lastCommands.set(clientId, firstSerial);
+      } else if (isInDoubt && hasResults && batch.op !== op.once) throw needsCodeError(entry.index);
     }
     batch.rewind();
+  }
+
+  /**
+   * Throws if the results for other clients may have crowded the sessions, and the batch has left
+   * its own session with more responses than it could then keep. The sizes are the placeholder's.
+   */
+  checkCrowding(
+    batch: BatchReader,
+    entry: LogPosition,
+    { ownBytes, allBytes }: { readonly ownBytes: number; readonly allBytes: number },
+    limits: ResponseLimits,
+  ): void {
+    if (this.#lastCommands.size === 0 || ownBytes <= limits.leastBytes) return;
+    const unknownBytes = this.#lastCommands.size * (limits.sessionBytes + largestResultBytes);
+    if (allBytes + unknownBytes > limits.allBytes && this.#isUnsettled(batch, entry))
+      throw needsCodeError(entry.index);
+  }
+
+  /** Whether the batch may have a marker that never reached the log. Always false before format 9. */
+  #isUnsettled(batch: BatchReader, { index, term }: LogPosition): boolean {
+    if (batch.format < settlingRules || index <= this.#settledIndex) return false;
+    const isNoted = this.settled.some((noted) => index <= noted.index && term <= noted.term);
+    return !isNoted && this.appliedOf(index, batch) === undefined;
   }
 }
 
 function needsCodeError(index: number): RaftError {
   const message =
     `Log entry ${index} cannot be replayed without the application's custom state machine. ` +
-    'The application exited with writes in progress behind commands of that state machine, and ' +
-    'only its code can determine which of them take effect. Start the application, and repeat ' +
-    'this command while it is running.';
+    'The application stopped without closing the store, and only that code can determine which ' +
+    'of its last writes take effect. Start the application, and then repeat this command.';
   return new RaftError('RAFT_WRONG_MACHINE', message, { details: { index } });
 }
 

@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import test from 'ava';
 import { directoryOf } from '../../support/directory.ts';
+import { balsaHere } from '../in-process.ts';
 import { closedPlace, newPlace } from './stores.ts';
 
 const stateMachine = new URL('../../cluster/fixtures/ticket-machine.ts', import.meta.url);
@@ -86,7 +87,10 @@ for (const size of [1, 3]) {
     async (t) => {
       const program = `await Promise.all([cluster.submit(10), cluster.increment('sum'), ${later}])`;
 
-      t.like(await killedPlace(t, program, { size }).run('get', 'sum'), { stdout: '2\n' });
+      t.like(await killedPlace(t, program, { size }).run('get', 'sum'), {
+        stdout: '2\n',
+        stderr: '',
+      });
     },
   );
 
@@ -123,6 +127,44 @@ for (const size of [1, 3]) {
       },
     );
 }
+
+test.serial(
+  'the CLI reads an acknowledged write that was postponed just before the kill',
+  async (t) => {
+    const program = `await Promise.all([...Array.from({ length: 9 }, () => cluster.submit(500_000)),
+    cluster.submit(10), cluster.increment('sum')])`;
+
+    t.like(await killedPlace(t, program, {}).run('get', 'sum'), { stdout: '1\n', stderr: '' });
+  },
+);
+
+const pair = `await Promise.all([cluster.submit(10), cluster.increment('sum')])`;
+
+for (const method of ['removeNode', 'replaceNode']) {
+  test.serial(
+    `the CLI still reads a write after ${method}() on the leader that acknowledged it`,
+    async (t) => {
+      const program = `${pair}; await cluster.${method}('leader'); await cluster.get('sum')`;
+      const place = killedPlace(t, program, { size: 3 });
+
+      t.like(await place.run('get', 'sum'), { stdout: '1\n', stderr: '' });
+    },
+  );
+}
+
+test.serial(
+  'the CLI still reads a write after it has removed the leader that acknowledged it',
+  async (t) => {
+    const place = killedPlace(t, `await cluster.transferLeadership('n2'); ${pair}`, { size: 3 });
+
+    t.like(await balsaHere(['member', 'remove', 'n2', '--data-dir', place.dataDir]), {
+      exitCode: 0,
+      stderr: '',
+    });
+
+    t.like(await place.run('get', 'sum'), { stdout: '1\n', stderr: '' });
+  },
+);
 
 test.serial(
   'if a large stored state machine result nearly fills the store, a CLI write is still there when the application reopens it',

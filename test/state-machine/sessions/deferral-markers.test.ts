@@ -7,6 +7,7 @@ import { BatchReader } from '../../../src/protocol/batch-reader.ts';
 import { BatchWriter } from '../../../src/protocol/batch-writer.ts';
 import { op } from '../../../src/protocol/command.ts';
 import { DeferralMarkers } from '../../../src/state-machine/sessions/deferral-markers.ts';
+import { responseLimits } from '../../../src/state-machine/sessions/response-limits.ts';
 
 function batchOf(code: number, { format = 9, ...stamp }) {
   const [bytes, writer, reader] = [Buffer.alloc(256), new BatchWriter(), new BatchReader()];
@@ -19,7 +20,7 @@ function batchOf(code: number, { format = 9, ...stamp }) {
 }
 
 /** Replays a command in entry 5, and then a delete in entry 6, both of term 2. */
-function replay({ settled = { index: 5, term: 2 }, isMarked = false, ...stamp }): void {
+function replay({ settled = [{ index: 5, term: 2 }], isMarked = false, ...stamp }): void {
   const markers = Object.assign(new DeferralMarkers(), { settled });
   const write = batchOf(op.delete, { firstSerial: 2, lowestSerial: 1, ...stamp });
   if (isMarked) {
@@ -34,7 +35,7 @@ function replay({ settled = { index: 5, term: 2 }, isMarked = false, ...stamp })
 
 const refusals = {
   'the leader had not settled its entry': {},
-  'the note is from an earlier term, whose log was longer': { settled: { index: 9, term: 1 } },
+  'the note is from an earlier term, whose log was longer': { settled: [{ index: 9, term: 1 }] },
 };
 for (const [reason, facts] of Object.entries(refusals)) {
   test(`a write behind a command is refused if ${reason}`, (t) => {
@@ -43,7 +44,13 @@ for (const [reason, facts] of Object.entries(refusals)) {
 }
 
 const proofs = {
-  'the leader had settled its entry': { settled: { index: 6, term: 2 } },
+  'the leader had settled its entry': { settled: [{ index: 6, term: 2 }] },
+  'the previous leader had settled its entry': {
+    settled: [
+      { index: 4, term: 3 },
+      { index: 6, term: 2 },
+    ],
+  },
   'it has a marker': { isMarked: true },
   'the client had confirmed the result': { lowestSerial: 2 },
   'it is from another client': { clientId: 2 },
@@ -52,6 +59,28 @@ const proofs = {
 for (const [reason, facts] of Object.entries(proofs)) {
   test(`a write behind a command is replayed if ${reason}`, (t) => {
     t.notThrows(() => replay(facts));
+  });
+}
+
+for (const [clients, ownBytes, isRefused] of [
+  [6, 600_000, true],
+  [5, 600_000, false],
+  [40, 500_000, false],
+] as const) {
+  test(`a response of ${ownBytes} bytes beside the commands of ${clients} other clients is ${isRefused ? 'refused' : 'replayed'}`, (t) => {
+    const [markers, entry] = [new DeferralMarkers(), { index: 5, term: 2 }];
+    const stamp = { firstSerial: 1, lowestSerial: 1 };
+    for (let clientId = 2; clientId < 2 + clients; clientId += 1) {
+      const command = batchOf(op.command, { ...stamp, clientId });
+      markers.checkWithoutCode(command, entry, { needsMarker: false });
+    }
+    const sizes = { ownBytes, allBytes: ownBytes };
+
+    const check = () =>
+      markers.checkCrowding(batchOf(op.delete, stamp), entry, sizes, responseLimits);
+
+    if (isRefused) t.throws(check, { code: 'RAFT_WRONG_MACHINE' });
+    else t.notThrows(check);
   });
 }
 
