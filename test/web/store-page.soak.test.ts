@@ -84,7 +84,10 @@ withBrowser(
     const [[key, value, , ttl]] = await rowsOf(page, 'keys');
     t.true(key.startsWith(`${markup}/\\u{202e}kkk`));
     t.deepEqual([value, ttl], [`'${markup}'`, '2 h']);
-    t.like(await rowsOf(page, 'jobs'), [['b'], [`a${markup}`, `'${markup}'`, `Error: ${markup}`]]);
+    t.like(await rowsOf(page, 'jobs'), [
+      ['b'],
+      [`a${markup}`, '', `'${markup}'`, `Error: ${markup}`],
+    ]);
     t.like(await rowsOf(page, 'queues'), [[markup, '0', '0', '0', '2']]);
     t.deepEqual((await rowsOf(page, 'queues'))[0].slice(8, 10), [
       '0',
@@ -276,18 +279,18 @@ withBrowser(
     const [host, guest, own] = await rowsOf(page, 'processes');
     const [[time, cause, downtime, ...hosts]] = await rowsOf(page, 'takeovers');
     const [[, holder, waiters]] = await rowsOf(page, 'locks');
-    const names = [second, third].map(({ pid }) => `${pid} shares-store.js`).sort();
+    const names = [second, third].map(({ pid }) => `${pid} shares-store.ts`).sort();
     t.deepEqual([host, guest].map(([pid, name]) => `${pid} ${name}`).sort(), names);
     t.deepEqual([host[2], guest[2], own[2]], ['host', 'client', 'this dashboard']);
-    t.deepEqual(hosts, [`${host[0]} shares-store.js`, `${first.pid} shares-store.js`]);
+    t.deepEqual(hosts, [`${host[0]} shares-store.ts`, `${first.pid} shares-store.ts`]);
     t.regex(`${time} ${cause} ${downtime}`, /\d\d:\d\d:\d\d crash (\d|unknown)/);
     t.deepEqual([holder, waiters.slice('1: '.length)].sort(), names);
 
     await Promise.all([kill(second), kill(third)]);
     await page.getByRole('heading', { name: 'No process is running this cluster.' }).waitFor();
     const { pid } = await startSharing(t, dataDir);
-    await page.locator('#takeovers').getByText(`${pid} shares-store.js`).waitFor();
-    t.is((await rowsOf(page, 'takeovers'))[0][3], `${pid} shares-store.js`);
+    await page.locator('#takeovers').getByText(`${pid} shares-store.ts`).waitFor();
+    t.is((await rowsOf(page, 'takeovers'))[0][3], `${pid} shares-store.ts`);
   },
 );
 

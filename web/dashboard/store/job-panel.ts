@@ -36,7 +36,7 @@ export class JobPanel {
       head: 'Added as',
       kind: 'code',
       isOptional: true,
-      of: ({ originalId = '' }) => escapeInvisible(originalId),
+      of: ({ originalId }) => (originalId === undefined ? '' : escapeInvisible(originalId)),
     },
     { head: 'Data', kind: 'code', of: ({ id, preview, data }) => this.#opener(id, preview, data) },
     {
