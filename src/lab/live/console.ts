@@ -29,6 +29,9 @@ type ConsoleStore = LiveStore & Pick<LiveCluster, 'client'>;
 /** Receives a change that a watch observed. `change` is text such as `x = 1` or `x was deleted`. */
 export type OnChange = (watched: string, change: string) => void;
 
+/** A read that needs no majority, and does not delay the command for long. */
+const glance = { consistency: 'stale', timeoutMs: 250 } as const;
+
 /** The timeout for console calls, long enough to outlast an election. */
 const timeoutMs = 15_000;
 const keysMax = 100;
@@ -122,7 +125,15 @@ export class Console implements Disposable {
       const key = changeableKey('set', singleKey(call));
       const value = valueIn(call, codecOf(this.#cluster.client));
       const options = { ...call.at, timeoutMs };
-      const { revision } = await overwrite(this.#cluster, [key, value], options);
+      // The page follows the write through the log, so the first attempt should be the only one.
+      const isProbablyNew = await this.#cluster.get(key, glance).then(
+        (old) => old === undefined,
+        () => false,
+      );
+      const { revision } = await overwrite(this.#cluster, [key, value], {
+        ...options,
+        isProbablyNew,
+      });
       return `OK (revision ${revision})`;
     },
     delete: async (call) => {

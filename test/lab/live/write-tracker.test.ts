@@ -27,16 +27,27 @@ async function openConsole(t: ExecutionContext) {
 test("the dashboard finds a write's log entry even if the entry also contains other commands", async (t) => {
   const { cluster, viewer, run } = await openConsole(t);
 
-  for (const line of ['set é 1', 'increment é', 'delete é']) {
+  for (const line of ['increment é', 'delete é']) {
     const before = cluster.status().nodes.find(({ role }) => role === 'leader').lastLogIndex;
     await Promise.all([cluster.set('a', 1), run(line), cluster.set('b', 1)]);
     const { first, entries } = await cluster.log(cluster.leaderId);
     await cluster.set('later', 1);
 
-    const text = line.replace(' 1', '');
-    const { entry } = await viewer.finds('write', (one) => one.text === text && !!one.outcome);
+    const { entry } = await viewer.finds('write', (one) => one.text === line && !!one.outcome);
     t.regex(entries[entry.index - first].text, /commands$/);
     t.true(entry.index > before);
+  }
+});
+
+test('a set takes one log entry, whether or not its key exists', async (t) => {
+  const { cluster, run } = await openConsole(t);
+  const lastIndex = () => cluster.status().nodes.find(({ role }) => role === 'leader').lastLogIndex;
+
+  for (const line of ['set new 1', 'set new 2']) {
+    const before = lastIndex();
+    await run(line);
+    await cluster.waitForConverged();
+    t.is(lastIndex(), before + 1, line);
   }
 });
 
