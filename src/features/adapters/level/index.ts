@@ -140,7 +140,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   /** @internal */
   protected async _put(key: Buffer, value: Buffer): Promise<void> {
     const space = this.#space;
-    const write = [space.storeKey(key), space.storeValue(value)] as const;
+    const write = [space.writableKey(key), space.storeValue(value)] as const;
     await this.#write((store) => store.set(...write));
   }
 
@@ -154,7 +154,7 @@ export class BalsaLevel<K = string, V = string> extends AbstractLevel<
   protected async _batch(operations: readonly Operation[]): Promise<void> {
     const space = this.#space;
     const given = operations.map((one) => {
-      return [space.storeKey(one.key), one.type === 'put' ? one.value : undefined] as const;
+      return [space.writableKey(one.key), one.type === 'put' ? one.value : undefined] as const;
     });
     const writes = storeWrites(space, given, this.#options);
     const write = this.#options.splitBatches ? writeInParts : writeAtomically;

@@ -63,7 +63,12 @@ export class LevelSpace {
   storeKey(key: Buffer): Buffer {
     // No store accepts a key this long. `keyBytes` throws for it before we copy it.
     if (key.length > 0xffff) keyBytes(key);
-    return asRecordKey(Buffer.concat([this.#prefix, key]));
+    return Buffer.concat([this.#prefix, key]);
+  }
+
+  /** Like `storeKey`, with the mark that a write needs. Reads go without it, because it is slow. */
+  writableKey(key: Buffer): Buffer {
+    return asRecordKey(this.storeKey(key));
   }
 
   levelKey(key: string): Buffer {
