@@ -98,6 +98,7 @@ export const fixed = {
   'It only chooses the faster of two ways, or when a buffer is freed.': [
     'api/atomic smallBytesMax',
     'api/method-options knownMax',
+    'features/cache/capacity/inventory otherShareMax',
     'features/cache/format/payload jsonLevelsMax',
     'client/batches/batch-queue emptyMax',
     'client/watches/backlog keptBytesMax',
