@@ -57,7 +57,7 @@ function killedPlace(t, program: string, { killAt = 0, ...options }) {
 const burst = `await Promise.all(Array.from({ length: 30 }, (_, at) =>
   [cluster.submit(500_000, at % 9 ? {} : { once: 'k' + at }), cluster.increment('sum')]).flat())`;
 
-/** This write goes into a batch of its own, which is sent before the first has a response. */
+/** An increment one event loop turn later, so that it is sent separately while a command is pending. */
 const later = `new Promise(setImmediate).then(() => cluster.increment('sum'))`;
 
 /** `killAt` counts the commands, and `sum` is the value after the application has reopened. */

@@ -96,3 +96,24 @@ test('an entry is settled only once its markers are in the log', (t) => {
 
   t.is(markers.settledAt(9), 9);
 });
+
+test('in a log of format 8, a mixed batch after a deferral is replayed only with its marker', (t) => {
+  const [bytes, writer, batch] = [Buffer.alloc(256), new BatchWriter(), new BatchReader()];
+  writer.reset(bytes);
+  writer.add(op.command, '', 1);
+  writer.add(op.delete, 'key');
+  const end = writer.finish({ clientId: 1, firstSerial: 1, lowestSerial: 1 });
+  const [markers, leader] = [new DeferralMarkers(), new DeferralMarkers()];
+  const check = () => {
+    batch.reset({ bytes, start: 0, end });
+    batch.nextBatch();
+    batch.format = 8;
+    markers.checkWithoutCode(batch, { index: 5, term: 2 }, { needsMarker: true });
+  };
+  t.throws(check, { code: 'RAFT_WRONG_MACHINE' });
+
+  leader.add(5, batch, 2);
+  markers.readAhead(leader.take()[0]);
+
+  t.notThrows(check);
+});
